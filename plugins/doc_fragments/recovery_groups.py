@@ -25,6 +25,12 @@ options:
         description: How many agents must agree (m of n).
         type: int
         default: 2
+      lost:
+        description:
+          - Names of agents of this group who have lost their keys or can no longer be reached.
+          - They do not count towards recoverability, and their proofs are cancelled.
+        type: list
+        elements: str
       agents:
         description: The recovery agents.
         type: list
@@ -61,4 +67,16 @@ options:
       - V(1) permits groups in which every single agent can open every key.
     type: int
     default: 2
+"""
+
+    PRESENT = r"""
+options:
+  recovery_groups:
+    description:
+      - The recovery groups of all hosts as they are configured today, in the form that M(keyops.lifecycle.key_archive)
+        takes. Only their agents count towards recoverability, except those whom a group lists in C(lost).
+      - Without any, the agents in the newest revision of each record are taken for today's.
+    type: list
+    elements: dict
+    default: []
 """

@@ -56,6 +56,7 @@ RECOVERY_GROUPS: dict = {
         "options": {
             "name": {"type": "str", "required": True},
             "threshold": {"type": "int", "default": 2},
+            "lost": {"type": "list", "elements": "str"},
             "agents": {
                 "type": "list",
                 "elements": "dict",
@@ -72,6 +73,9 @@ RECOVERY_GROUPS: dict = {
     },
     "minimum_threshold": {"type": "int", "default": 2},
 }
+
+#: The groups of all hosts, for modules that only compare the vault with them.
+PRESENT_GROUPS: dict = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
 
 #: The ML-KEM key of a recovery agent on its own machine.
 POST_QUANTUM_KEY: dict = {

@@ -16,6 +16,7 @@ description:
     agent's encryption key. Then it signs a proof, which M(keyops.lifecycle.fleet_audit) reads.
   - Runs on the agent's own machine, with C(connection=local); other connections are rejected. Nothing that is opened
     leaves it, and no key is recovered.
+  - If a key is missing or damaged and the signing key still works, a failed proof is recorded. It cancels earlier ones.
   - Run it now and then, and after every change of the agent's machine or card. A lost agent key is noticed before
     somebody needs it.
 options:

@@ -12,8 +12,8 @@ module: deposit_receipt
 short_description: Keep the receipt of a deposit
 version_added: 0.1.0
 description:
-  - Verifies an escrow agency's receipt and keeps it in the vault. Returns the keys that were archived for the agency's
-    group after that deposit, which the agency does not have yet.
+  - Verifies an escrow agency's receipt and keeps it in the vault. Returns the keys of the agency's group whose newest
+    revision is not in that deposit, or that today's escrow agents cannot decrypt with it.
 options:
   receipt:
     description: Absolute path of the receipt on the controller.
@@ -26,6 +26,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
 seealso:
   - module: keyops.lifecycle.escrow_deposit
@@ -57,7 +58,7 @@ key_count:
   returned: success
   type: int
 results:
-  description: The keys that the agency does not have yet.
+  description: The keys that are not current in the deposit.
   returned: success
   type: list
   elements: dict
@@ -72,6 +73,16 @@ results:
       returned: success
     host:
       description: Inventory name of the host that it was archived from.
+      type: str
+      returned: success
+    key:
+      description: Its location on that host.
+      type: str
+      returned: success
+    state:
+      description: >-
+        V(absent) if the key is not in the deposit, V(outdated) if it has a newer revision, V(unusable) if today's
+        escrow agents cannot decrypt it.
       type: str
       returned: success
     archived:
@@ -89,6 +100,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.PRESENT_GROUPS,
     "receipt": {"type": "path", "required": True},
     "certificate": {"type": "str", "required": True},
 }

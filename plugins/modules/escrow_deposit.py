@@ -36,6 +36,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
 seealso:
   - module: keyops.lifecycle.deposit_verification
@@ -71,6 +72,13 @@ digest:
   description: SHA-256 digest over all of them. The receipt names it.
   returned: success
   type: str
+results:
+  description: >-
+    The keys in the deposit that today's escrow agents cannot decrypt, as M(keyops.lifecycle.deposit_receipt) returns
+    them.
+  returned: success
+  type: list
+  elements: dict
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -82,6 +90,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.PRESENT_GROUPS,
     "signing_key": {"type": "str", "required": True, "no_log": False},
     "signing_key_passphrase": {"type": "str", "no_log": True},
     "group": {"type": "str", "required": True},

@@ -49,13 +49,6 @@ options:
       - The policy, a dictionary or the name of a built-in profile. Findings cite the rule and its source.
       - Without one, the audit finds only what is wrong under every policy.
     type: raw
-  recovery_groups:
-    description:
-      - The recovery groups as they are configured now. An agent's certificate here replaces an older one of the same
-        key in a record.
-    type: list
-    elements: dict
-    default: []
   trust_anchors:
     description:
       - Certificates of authorities, as PEM texts. A certificate that chains to one of them and lets an archived key
@@ -166,6 +159,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
 attributes:
   diff_mode:
@@ -344,13 +338,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.PRESENT_GROUPS,
     "gathered": {"type": "dict"},
     "gathered_as": {"type": "str"},
     "declared": {"type": "dict", "default": {}},
     "tokens": {"type": "dict", "default": {}, "no_log": False},
     "requesters": {"type": "dict", "default": {}},
     "policy": {"type": "raw"},
-    "recovery_groups": {"type": "list", "elements": "dict", "default": []},
     "trust_anchors": {"type": "list", "elements": "str", "default": []},
     "expiring_within": {"type": "str", "default": "30d"},
     "weak_keys": {"type": "str", "choices": ["auto", "required", "off"], "default": "auto", "no_log": False},

@@ -44,6 +44,12 @@ options:
         description: How many of the new agents must agree.
         type: int
         default: 2
+      lost:
+        description:
+          - Names of agents of this group who have lost their keys or can no longer be reached.
+          - They do not count towards recoverability, and their proofs are cancelled.
+        type: list
+        elements: str
       agents:
         description: All agents that the group is to have.
         type: list

@@ -19,26 +19,27 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract im
 LASTING = datetime.timedelta(days=183)
 
 
-def read(vault: Vault, agents: Mapping[str, bytes]) -> dict[str, str]:
-    """By agent ID, when the agent last proved that all shares of a sample open.
+def read(vault: Vault, agents: Mapping[str, bytes]) -> dict[str, proof_statement.Proof]:
+    """By agent ID, the agent's last proof, passed or failed.
 
     Args:
         agents: by ID the signing certificate.
     """
-    proofs: dict[str, str] = {}
+    proofs: dict[str, proof_statement.Proof] = {}
     try:
         kept = numbered.read(vault, paths.proof, agents)
     except VaultForbidden:
         return {}
     for agent_id, envelopes in kept.items():
-        for envelope in envelopes:
+        for envelope in dict.fromkeys(envelopes):  # a second copy of a proof is not a new proof
             with contextlib.suppress(RecoveryError, FormatError):  # not the agent's word
                 proof = proof_statement.verify(envelope, agents[agent_id], agent_id)
-                if not proof.failed:
-                    proofs[agent_id] = max(proof.created, proofs.get(agent_id, ""))
+                # Neither a wrong clock nor an old proof that is merged late may hide a failure.
+                if proof.failed or proof.created >= proofs.get(agent_id, proof).created:
+                    proofs[agent_id] = proof
     return proofs
 
 
-def is_recent(proven: str, now: datetime.datetime) -> bool:
-    """Whether a proof of then counts now; empty: there is none."""
-    return proven >= times.write_time(now - LASTING)
+def is_current(proof: proof_statement.Proof | None, now: datetime.datetime) -> bool:
+    """Whether an agent's last proof passed, and is recent enough to count."""
+    return proof is not None and not proof.failed and proof.created >= times.write_time(now - LASTING)

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -51,6 +51,7 @@ class ControllerTask:
         vaults: every opened vault by the name of its option.
         policy: the option ``policy`` as the user wrote it, or None; hosts never see it.
         inventory: the inventories of the play, as ``-i`` takes them.
+        hosts: the names of all hosts of the inventory.
         transport: how Ansible reaches the host; ``local`` is this machine.
         show: shows a line to the user at once, while the task goes on.
         expected: what belongs on the host (places.py), when it was read before; None: ask the vault.
@@ -66,6 +67,7 @@ class ControllerTask:
     vaults: Mapping[str, Any] = field(default_factory=dict, repr=False)
     policy: Any = field(default=None, repr=False)
     inventory: tuple[str, ...] = ()
+    hosts: Sequence[str] = ()
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     expected: Mapping[str, str] | None = field(default=None, repr=False)

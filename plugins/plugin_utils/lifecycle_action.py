@@ -149,6 +149,7 @@ class LifecycleAction(ModuleRunner):
             vaults=vaults,
             policy=params.get("policy"),
             inventory=tuple(map(str, self._variables.get("ansible_inventory_sources") or ())),
+            hosts=self._variables.get("groups", {}).get("all", ()),
             transport=getattr(self._connection, "transport", ""),
             show=self._show,
         )

@@ -12,7 +12,7 @@ sound, not true (see _formats/record.py).
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
 from typing import TYPE_CHECKING, Union
@@ -69,6 +69,19 @@ def walk(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProb
         key_id: tuple(_read_revision(key_id, number, content) for number, content in enumerate(contents, start=1))
         for key_id, contents in series.items()
     }
+
+
+def walk_listed(vault: Vault, listed: Mapping[str, Sequence[str]]) -> dict[str, tuple[RevisionOrProblem, ...]]:
+    """As ``walk``, in one round, for keys and names from ``list_objects``."""
+    objects = vault.read(path for names in listed.values() for path in names)
+
+    def read_series(key_id: str) -> Iterator[RevisionOrProblem]:
+        number = 1
+        while (path := paths.record(key_id, number)) in objects:
+            yield _read_revision(key_id, number, objects[path])
+            number += 1
+
+    return {key_id: tuple(read_series(key_id)) for key_id in listed}
 
 
 def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, list[str]]]:
@@ -190,7 +203,7 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
     parts = {(revision.key_id, revision.number): parts_of(revision) for revision in sound}
     wanted = {path for revision_parts in parts.values() for path in revision_parts}
     existing = stored_shares.find(vault, wanted)
-    if existing != wanted and (group := _find_deposited_group(vault)):
+    if existing != wanted and (group := find_deposited_group(vault)):
         parts = {(revision.key_id, revision.number): parts_of(revision, group) for revision in sound}
     return [revision for revision in sound if parts[revision.key_id, revision.number] <= existing]
 
@@ -202,7 +215,7 @@ def parts_of(revision: Record, group_name: str | None = None) -> frozenset[str]:
     return frozenset([paths.sealed_key(revision.sealed_key), *shares])
 
 
-def _find_deposited_group(vault: Vault) -> str | None:
+def find_deposited_group(vault: Vault) -> str | None:
     """The group whose shares a deposit has; None in a vault that is none."""
     # Not at the top: an archive that is whole never gets here.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format

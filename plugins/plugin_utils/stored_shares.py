@@ -35,11 +35,16 @@ def find(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:
     """Those of the paths that exist; of a share, with or without the layer."""
     names = set(wanted)
     existing = vault.exists(names)
-    layered = _list_layered(names - existing)
+    return existing | find_layered(vault, names - existing)
+
+
+def find_layered(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:
+    """Those of the paths whose shares exist with the layer."""
+    layered = _list_layered(wanted)
     try:
-        return existing | {layered[path] for path in vault.exists(layered)}
+        return frozenset(layered[path] for path in vault.exists(layered))
     except VaultForbidden:
-        return existing  # a server whose policies are of an earlier release has no layers
+        return frozenset()  # a server whose policies are of an earlier release has no layers
 
 
 def read(vault: Vault, wanted: Iterable[str]) -> dict[str, bytes]:
@@ -61,10 +66,7 @@ def list_names(parts: Iterable[str]) -> frozenset[str]:
 
 def has_layers(vault: Vault, parts: Iterable[str]) -> bool:
     """Whether one of these shares has the layer."""
-    try:
-        return bool(vault.exists(_list_layered(parts)))
-    except VaultForbidden:
-        return False
+    return bool(find_layered(vault, parts))
 
 
 def find_without_layer(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:

@@ -123,6 +123,10 @@ def merged_log(head_digest: str, number: int) -> str:
     return f"deposits/log/{head_digest}/{number}"
 
 
+def deposit_index(deposit_digest: str, number: int) -> str:
+    return f"deposits/index/{deposit_digest}/{number}"
+
+
 def deposit_receipt(group_digest: str, number: int) -> str:
     return f"deposits/{group_digest}/{number}"
 

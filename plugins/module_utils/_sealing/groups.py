@@ -15,6 +15,7 @@ A wrong group is found out years later, when the key is gone. So before anything
 from __future__ import annotations
 
 import datetime
+from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -67,7 +68,39 @@ def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime) ->
     except (FormatError, OptionError) as error:
         raise RecoveryGroupError(str(error)) from error
     _check_distinct(where, agents)
+    read_lost(option)
     return RecoveryGroup(option["name"], option["threshold"], agents)
+
+
+def read_lost(option: Mapping) -> frozenset[str]:
+    """The names in a group's ``lost``.
+
+    Raises:
+        RecoveryGroupError: one of them is not an agent of the group.
+    """
+    given = option.get("lost") or ()
+    lost = frozenset(
+        str(name).strip() for name in (given if isinstance(given, (list, tuple)) else str(given).split(","))
+    )
+    agents = [str(agent.get("name")) for agent in option.get("agents") or ()]
+    if unknown := sorted(lost.difference(agents)):
+        import difflib  # imported here: few inventories have this mistake
+
+        nearest = "".join(f" (did you mean {name}?)" for name in difflib.get_close_matches(unknown[0], agents, n=1))
+        raise RecoveryGroupError(
+            f"recovery_groups: group {option.get('name')!r}: lost: {unknown[0]!r} is not an agent of the group"
+            f"{nearest}; correct the name, or remove it if the agent was replaced"
+        )
+    return lost
+
+
+def require_quorum(options: list[dict]) -> None:
+    """Raise RecoveryGroupError if so many agents are lost that no group could recover a new key."""
+    if all(len(option["agents"]) - len(read_lost(option)) < option["threshold"] for option in options):
+        raise RecoveryGroupError(
+            "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these keys; "
+            "enrol new agents, put them in place of the lost ones, and run again"
+        )
 
 
 def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: int) -> None:

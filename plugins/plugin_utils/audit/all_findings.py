@@ -49,6 +49,7 @@ class Wanted:
         tokens: host to the result of hsm_info.
         inventory: as ``-i`` takes it.
         requesters: host to the path of the certificate that signs its recovery requests.
+        hosts: all hosts of the inventory, audited or not.
     """
 
     policy: Policy | None
@@ -59,6 +60,7 @@ class Wanted:
     tokens: Mapping[str, Any] = field(default_factory=dict)
     inventory: Sequence[str] = ()
     requesters: Mapping[str, Any] = field(default_factory=dict)
+    hosts: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -101,6 +103,7 @@ def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, wanted: Want
     findings += fleet_findings.find_lonely_certificates(
         hosts, agent_findings.list_agent_keys(vault, wanted.recovery_groups), vault
     )
+    findings += fleet_findings.find_expiring_certificates(all_keys, wanted.moment)
     findings += fleet_findings.find_ending_requesters(hosts, wanted.requesters, wanted.moment)
     findings += fleet_findings.find_ending_data_recovery_agents(hosts, wanted.moment)
     findings += fleet_findings.find_unaudited_places(hosts)
@@ -115,11 +118,16 @@ def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, wanted: Want
         findings += fleet_findings.find_frozen_keys(vault, frozenset(signing))
         live = {str(key.key_id) for key in all_keys}
         findings += archive_findings.find_past_retention(vault, wanted.policy, live, wanted.moment)
+        findings += archive_findings.find_unrecoverable(vault)
+        findings += archive_findings.find_hostless(vault, wanted.hosts | {host.name for host in hosts}, live)
         findings += archive_findings.find_undeposited(vault)
         findings += archive_findings.find_unlayered(vault, wanted.policy)
         findings += _find_signing(signing, all_keys, vault)
-    notes = (weak.note,) if weak.note else ()
-    return Judgement(tuple(findings), usages, signing, notes, public.unproven)
+    notes = [weak.note] if weak.note else []
+    notes += vault.survey.roster.problems if vault else ()
+    if vault and vault.records and not wanted.recovery_groups:
+        notes.append("whether today's agents can recover the archived keys: no host has keyops_recovery_groups")
+    return Judgement(tuple(findings), usages, signing, tuple(notes), public.unproven)
 
 
 def _gather_signing(

@@ -2,18 +2,25 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Findings about the archive as a whole: keys that are kept too long, and keys that an escrow agency lacks."""
+"""Findings about the archive as a whole: recoverability, retention, escrow and the post-quantum layer."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.agent_findings import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Finding, Moment, VaultSeen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability import explanations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import (
+    CURRENT,
+    NO_QUORUM,
+    UNUSABLE,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.roster import read_not_after
 
 
 def find_past_retention(
@@ -63,16 +70,34 @@ def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]
 
 
 def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
-    """Groups that have received a deposit, and can open keys that were archived since."""
-    for group, deposited in vault.deposited.items():
-        later = [
-            series[-1]
-            for key_id, series in vault.records.items()
-            if (key_id, series[-1].number) not in vault.incomplete
-            and (own := [item for item in series if any(each.name == group for each in item.groups)])
-            and own[0].created > deposited
-        ]
-        if later:
-            shown = ", ".join(f"{revision.host}:{revision.place}" for revision in later[:5])
-            detail = f"its last deposit is of {deposited}, and lacks {len(later)} keys, such as {shown}"
-            yield Finding(finding_kinds.ESCROW_BEHIND, "", f"recovery group {group}", "", detail, group)
+    """Groups whose last deposit with a receipt lacks revisions, or is of no use to today's escrow agents."""
+    for deposit in vault.survey.deposits:
+        keys = vault.survey.keys.values()
+        behind = [found for found in keys if found.deposits.get(deposit.group, CURRENT) != CURRENT]
+        if behind:
+            states = Counter(found.deposits[deposit.group] for found in behind)
+            shown = ", ".join(explanations.name_key(found.key) for found in behind[:5])
+            detail = (
+                f"its last deposit is of {deposit.created}: {explanations.explain_deposit(states)}, such as {shown}"
+            )
+            severity = "high" if states[UNUSABLE] else ""
+            place = f"recovery group {deposit.group}"
+            yield Finding(finding_kinds.ESCROW_BEHIND, "", place, "", detail, deposit.group, severity)
+
+
+def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
+    """Keys for which today's agents have no quorum. Frozen and damaged archives have findings of their own."""
+    for key_id, found in vault.survey.keys.items():
+        if found.obstacle == NO_QUORUM:
+            latest, cause = found.key.revisions[-1], explanations.explain_obstacle(found, vault.survey.roster)
+            kind = finding_kinds.NOT_RECOVERABLE
+            yield Finding(kind, latest.host, latest.place, key_id, cause.text, remedy=cause.remedy)
+
+
+def find_hostless(vault: VaultSeen, hosts: Collection[str], live: Collection[str]) -> Iterator[Finding]:
+    """Archived keys of hosts that are not in the inventory, unless the audit found them on another host."""
+    for key_id, found in vault.survey.keys.items():
+        if key_id not in live and found.key.is_without_host(hosts):
+            latest = found.key.revisions[-1]
+            detail = f"a key of {latest.key_owner}; the host {latest.host} is not in the inventory"
+            yield Finding(finding_kinds.KEY_WITHOUT_HOST, latest.host, latest.place, key_id, detail)

@@ -193,6 +193,30 @@ GROUP_UNPROVEN = Kind(
     "Have all its new agents run the playbook take_over, the prover last, and then complete_handover. Until then only "
     "the old agents open the keys: they keep theirs.",
 )
+NOT_RECOVERABLE = Kind(
+    *("KL038", "not-recoverable", "critical", "Archived key that today's agents cannot recover"),
+    "Have the former agents hand their shares over while they still have their keys (docs/agents.md). If the key is "
+    "still on its host, archive it again.",
+)
+KEY_WITHOUT_HOST = Kind(
+    *("KL039", "key-without-host", "info", "Archived key whose host is not in the inventory"),
+    "The archive may be its only copy. Keep it for as long as its data is needed, then destroy it (the playbook "
+    "decide).",
+)
+AGENT_UNAVAILABLE = Kind(
+    *("KL040", "agent-unavailable", "high", "Recovery agent who is lost or has failed a proof"),
+    "Have the agent restore their keys and run the playbook prove, or replace the agent (the playbook replace_agent) "
+    "while the others still form a quorum.",
+)
+CERTIFICATE_EXPIRED = Kind(
+    *("KL041", "certificate-expired", "high", "Expired certificate of a declared key"),
+    "Renew it: the playbook provision does if the key has an issuer. If the key is kept only to decrypt old data, "
+    "accept this finding.",
+)
+CERTIFICATE_EXPIRING = Kind(
+    *("KL042", "certificate-expiring", "medium", "Certificate of a declared key that expires soon"),
+    "Renew it before it expires: the playbook provision does if the key has an issuer.",
+)
 
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))
 BY_ID = {kind.id: kind for kind in KINDS}

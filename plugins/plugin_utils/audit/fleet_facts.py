@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.finding_kinds import Kind
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey
 
 
 @functools.lru_cache(maxsize=1024)
@@ -180,10 +181,9 @@ class VaultSeen:
         belongs: key ID by host and place, of archived keys.
         alarms: key ID and detail of alarms that are in the log already.
         head: number and digest of the log's last event.
-        proofs: by agent ID, when the agent last proved that its keys open its shares.
+        survey: the recoverability of every key.
         unlayered: by key ID, the recovery group that opens the key without a post-quantum key; None in a vault without
             any post-quantum layer.
-        deposited: by the name of a recovery group, when the deposit was written that it has last received.
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -196,8 +196,7 @@ class VaultSeen:
     alarms: frozenset[tuple[str, str]] = frozenset()
     head: tuple[int, str] = (0, "0" * 64)
     belongs: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    proofs: Mapping[str, str] = field(default_factory=dict)
-    deposited: Mapping[str, str] = field(default_factory=dict)
+    survey: Survey = field(default_factory=Survey)
     unlayered: Mapping[str, str] | None = None
 
 

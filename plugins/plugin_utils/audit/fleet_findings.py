@@ -88,13 +88,25 @@ def find_lonely_certificates(
                 and certificate.key_id not in known
             ):
                 archived = vault is not None and certificate.key_id in vault.records
-                more = " Its key is archived and can be recovered." if archived else ""
+                more = " Its key is archived." if archived else ""
                 detail = (
                     f"no host has the key of the certificate of {certificate.subject or 'an unnamed subject'}.{more}"
                 )
                 subject, remedy = certificate.not_after or "", _KEEP_CERTIFICATE if archived else ""
                 kind = finding_kinds.CERTIFICATE_WITHOUT_KEY
                 yield Finding(kind, host.name, certificate.source, certificate.key_id, detail, subject, remedy=remedy)
+
+
+def find_expiring_certificates(keys: Iterable[KeySeen], moment: Moment) -> Iterator[Finding]:
+    """For each key in ``keyops_keys``, the certificate that its item names; else the one that expires last."""
+    for key in (key for key in keys if key.declared):
+        issued = [item for item in key.certificates if item.kind == "certificate"]
+        named = [item for item in issued if key.declared.get("certificate") in (item.source, *item.others)]
+        used = max(named or issued, key=lambda item: item.not_after or "", default=None)
+        if used and (end := parse_moment(used.not_after)) and end <= moment.now + moment.warn:
+            kind = finding_kinds.CERTIFICATE_EXPIRING if end > moment.now else finding_kinds.CERTIFICATE_EXPIRED
+            detail = f"the certificate {used.source} {'expires' if end > moment.now else 'expired'} on {used.not_after}"
+            yield Finding(kind, key.host, key.place, key.key_id or "", detail, used.not_after or "")
 
 
 def find_ending_requesters(hosts: Sequence[HostSeen], named: Mapping[str, Any], moment: Moment) -> Iterator[Finding]:

@@ -4,28 +4,22 @@
 
 """Reads the vault for the audit: records, register and freezes, and what is wrong with its objects and its log.
 
-Of sealed keys and shares only the names are listed: the auditor's credential cannot read ciphertext. The vault is read
-page by page, so a large one takes little memory beyond its records.
+The vault is read page by page, so a large one takes little memory beyond its records.
 """
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterable, Iterator
-from itertools import groupby, islice
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    agent_proofs,
-    deposit_format,
-    destroyed_archives,
     event_log,
     freezes,
     handovers,
     layer_coverage,
-    numbered,
     records,
     signing_register,
     stored_shares,
@@ -33,6 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds, unproven_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Finding, ReceiptSeen, VaultSeen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import ArchivedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 _NAMES, _KEYS = 5000, 500
@@ -47,6 +43,7 @@ def read_vault(
     expected_heads: Iterable[Head] = (),
     known_problems: Iterable[str] = (),
     signing_certificates: Iterable[bytes] = (),
+    recovery_groups: Sequence[Mapping] = (),
 ) -> VaultSeen:
     """Everything that the audit needs from the vault.
 
@@ -55,20 +52,17 @@ def read_vault(
         expected_heads: further heads.
         known_problems: marks of problems with the log that are explained.
         signing_certificates: DER, of those who sign events.
+        recovery_groups: as the inventory has them today.
     """
-    findings: list[Finding] = []
-    sound: dict[str, tuple[Record, ...]] = {}
-    incomplete: set[tuple[str, int]] = set()
-    parts: set[str] = set()
-    frozen: dict[str, str] = {}
-    coverage = _read_coverage(vault)
-    unlayered: dict[str, str] = {}
-    for chunk in _split_chunks(_list_pages(vault)):
-        _walk(vault, chunk, sound, incomplete, parts, findings)
-        if coverage:
-            unlayered.update(coverage.find_open({key_id: sound.get(key_id, ()) for key_id in chunk}))
-        frozen.update({key_id: _explain_freeze(freeze) for key_id, freeze in freezes.find_frozen(vault, chunk).items()})
-    findings += _find_orphans(vault, parts)
+    survey = read_survey(vault, recovery_groups)
+    keys = [found.key for found in survey.keys.values()]
+    sound = {key.key_id: key.revisions for key in keys if key.revisions}
+    frozen = {key.key_id: _explain_freeze(key.freeze) for key in keys if key.freeze}
+    incomplete = _list_incomplete(vault, keys)
+    findings = list(_find_damage(vault, survey, incomplete))
+    findings += _find_orphans(
+        vault, {path for key in keys for item in key.revisions for path in records.parts_of(item)}
+    )
     findings += _find_strangers(vault)
     findings += unproven_groups.find_unproven(vault, sound)
     registered, proven, created = _register(vault, sound)
@@ -76,64 +70,32 @@ def read_vault(
         vault, [*_list_heads(receipts), *expected_heads], set(known_problems), list(signing_certificates)
     )
     return VaultSeen(
-        *(sound, frozenset(incomplete), registered, proven, created, frozen),
+        *(sound, frozenset((item.key_id, item.number) for item in incomplete), registered, proven, created, frozen),
         *((*findings, *log_findings), alarms, (head.number, head.digest)),
-        proofs=_read_proofs(vault, sound),
-        deposited=_read_deposited(vault, sound),
-        unlayered=unlayered if coverage else None,
+        survey=survey,
+        unlayered=_find_unlayered(vault, sound),
     )
 
 
-def _read_coverage(vault: Vault) -> layer_coverage.Coverage | None:
+def _find_unlayered(vault: Vault, sound: Mapping[str, Sequence[Record]]) -> dict[str, str] | None:
     """Of a vault in which a share has the post-quantum layer; others are not read for it."""
     try:
-        return layer_coverage.Coverage(vault) if vault.list("layered/", limit=1) else None
+        if not vault.list("layered/", limit=1):
+            return None
+        coverage = layer_coverage.Coverage(vault)
     except VaultForbidden:
         return None  # a server whose policies are of an earlier release has no layers
-
-
-def _read_proofs(vault: Vault, sound: dict[str, tuple[Record, ...]]) -> dict[str, str]:
-    """When each agent of the newest revisions last proved that all shares of a sample open."""
-    agents = {
-        agent.agent_id: agent.signing_certificate
-        for series in sound.values()
-        for group in series[-1].groups
-        for agent in group.agents
-    }
-    return agent_proofs.read(vault, agents)
-
-
-def _read_deposited(vault: Vault, sound: dict[str, tuple[Record, ...]]) -> dict[str, str]:
-    """When the newest deposit was written that each group has received; ``deposit_receipt`` verified the receipts."""
-    groups = {group.name for series in sound.values() for group in series[-1].groups}
-    names = {canonical.hash_bytes(group.encode()): group for group in groups}
-    deposited: dict[str, str] = {}
-    try:
-        kept = numbered.read(vault, paths.deposit_receipt, names)
-    except VaultForbidden:
-        return {}
-    for name, envelopes in kept.items():
-        for envelope in envelopes:
-            with contextlib.suppress(FormatError):  # no receipt
-                receipt = deposit_format.read_receipt(envelope)
-                deposited[names[name]] = max(receipt.deposited, deposited.get(names[name], ""))
-    return deposited
+    unlayered: dict[str, str] = {}
+    keys = iter(sound.items())
+    while chunk := dict(islice(keys, _KEYS)):
+        unlayered.update(coverage.find_open(chunk))
+    return unlayered
 
 
 def _explain_freeze(freeze: freezes.Frozen) -> str:
     """The reason. A key counts as frozen until all revisions of its record are lifted, whoever wrote them."""
     lifted = ", ".join(map(str, sorted(freeze.lifted_for)))
     return f"{freeze.reason} (lifted for revision {lifted} of its record only)" if lifted else freeze.reason
-
-
-def _list_pages(vault: Vault) -> Iterator[tuple[str, list[str]]]:
-    for key_id, names in groupby(_names(vault, "records/"), key=lambda path: path.split("/")[1]):
-        yield key_id, list(names)
-
-
-def _split_chunks(listed: Iterator[tuple[str, list[str]]]) -> Iterator[dict[str, list[str]]]:
-    while chunk := dict(islice(listed, _KEYS)):
-        yield chunk
 
 
 def _names(vault: Vault, prefix: str) -> Iterator[str]:
@@ -143,50 +105,33 @@ def _names(vault: Vault, prefix: str) -> Iterator[str]:
         last = page[-1]
 
 
-def _walk(
-    vault: Vault,
-    chunk: dict[str, list[str]],
-    sound: dict[str, tuple[Record, ...]],
-    incomplete: set[tuple[str, int]],
-    parts: set[str],
-    findings: list[Finding],
-) -> None:
-    """Read the records of some keys, and add to the collections behind ``chunk``."""
-    walked = records.walk(vault, chunk)
-    good = [record for series in walked.values() for record in series if isinstance(record, Record)]
-    whole = {(record.key_id, record.number) for record in records.list_intact(vault, good)}
-    broken = {record.key_id for record in good if (record.key_id, record.number) not in whole}
-    destroyed = destroyed_archives.find(vault, broken)
+def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
+    """Revisions that lack their sealed key or a share. A deposit has the shares of one group only."""
+    broken = [key for key in keys if key.missing]
+    group = records.find_deposited_group(vault) if broken else None
+    return [item for key in broken for item in key.revisions if records.parts_of(item, group) & key.missing]
+
+
+def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
+    kept = {item.key_id: key.revisions for item in incomplete if not (key := survey.keys[item.key_id].key).is_destroyed}
     # Of a superseded revision nobody needs the old shares any more, and the agents may have decided to destroy them.
-    superseded = handovers.find_superseded(vault, {key_id: _list_sound(walked[key_id]) for key_id in broken})
-    for key_id, names in chunk.items():
-        series = walked[key_id]
-        mine = tuple(_list_sound(series))
-        if mine:
-            sound[key_id] = mine
-        for record in mine:
-            parts |= records.parts_of(record)
-            if (key_id, record.number) not in whole:
-                incomplete.add((key_id, record.number))
-                is_needed = key_id not in destroyed and record.number not in superseded[key_id]
-                findings += [_make_incomplete(record)] if is_needed else []
-        bad = [problem for problem in series if not isinstance(problem, Record)]
-        findings += [_make_finding(finding_kinds.RECORD_UNSOUND, problem.path, problem.text, key_id) for problem in bad]
-        hidden = records.find_problems_of_names(names, len(series))
-        findings += [
-            _make_finding(finding_kinds.VAULT_SHADOWED, problem.path, problem.text, key_id) for problem in hidden
-        ]
-
-
-def _list_sound(series: Iterable[records.RevisionOrProblem]) -> list[Record]:
-    return [record for record in series if isinstance(record, Record)]
+    superseded = handovers.find_superseded(vault, kept)
+    for item in incomplete:
+        if item.key_id in kept and item.number not in superseded[item.key_id]:
+            yield _make_incomplete(item)
+    for kind, problems in (
+        (finding_kinds.RECORD_UNSOUND, survey.invalid),
+        (finding_kinds.VAULT_SHADOWED, survey.hidden),
+    ):
+        for problem in problems:
+            yield _make_finding(kind, problem.path, problem.text, problem.path.split("/")[1])
 
 
 def _make_incomplete(record: Record) -> Finding:
     return _make_finding(
         finding_kinds.ARCHIVE_INCOMPLETE,
         paths.record(record.key_id, record.number),
-        f"its sealed key or some of its shares are missing; it was archived from {record.host}:{record.place}",
+        f"its sealed key or some of its shares are missing or damaged; archived from {record.host}:{record.place}",
         record.key_id,
     )
 

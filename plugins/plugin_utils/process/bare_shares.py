@@ -175,4 +175,4 @@ class _Work:
     def _find_unproven(self, heirs: Set[RecordedAgent]) -> set[RecordedAgent]:
         agents = {heir.agent_id: heir.signing_certificate for heir in heirs}
         proofs = agent_proofs.read(self._task.vault, agents)
-        return {heir for heir in heirs if not agent_proofs.is_recent(proofs.get(heir.agent_id, ""), times.now())}
+        return {heir for heir in heirs if not agent_proofs.is_current(proofs.get(heir.agent_id), times.now())}

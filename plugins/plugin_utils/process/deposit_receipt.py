@@ -8,32 +8,40 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format, handovers, numbered
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format, deposits, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.deposit_verification import read_depositor
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import CURRENT, assess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
 
 
 def run(task: ControllerTask) -> dict:
-    """Store the receipt; list the group's keys that were archived after its deposit."""
+    """Store the receipt; list the group's keys that are not current in its deposit."""
     certificate = read_depositor(task.params["certificate"], "certificate")
     content = _files.read_file(task.params["receipt"], 1024 * 1024)
     receipt = deposit_format.verify_receipt(content, certificate)
-    name = canonical.hash_bytes(receipt.group.encode())
+    name = deposits.hash_group(receipt.group)
     is_new = content not in numbered.read(task.vault, paths.deposit_receipt, [name])[name]
-    later = [
-        {"key_id": key_id, "key_owner": revision.key_owner, "host": revision.host, "archived": revision.created}
-        for sound, dummy in handovers.walk_present(task.vault)
-        for key_id, revisions in sound.items()
-        if (own := [item for item in revisions if any(group.name == receipt.group for group in item.groups)])
-        and (revision := own[0]).created > receipt.deposited
-    ]
-    if not any(True for dummy in handovers.walk_present(task.vault)):
+    survey = read_survey(task.vault, task.params["recovery_groups"])
+    if not survey.keys:
         raise OptionError("vault: there are no records in it; name the vault that the deposit is from")
     if is_new and not task.check_mode:
         detail = f"group {receipt.group}: {receipt.keys} keys, deposited {receipt.deposited}, digest {receipt.digest}"
         task_events.write(task, "deposit", "success", detail=f"receipt of {detail}")  # first, as with an approval
         numbered.add(task.vault, paths.deposit_receipt, {name: lambda dummy: content})
     about = {"group": receipt.group, "deposited": receipt.deposited, "key_count": receipt.keys}
-    return {"changed": is_new, **about, "results": later}
+    return {"changed": is_new, **about, "results": list_lacking(survey, deposits.read(task.vault, receipt))}
+
+
+def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[dict]:
+    """A row for each key of the group that is not current in this deposit."""
+    rows = []
+    for key_id, found in survey.keys.items():
+        state = assess(found.key, survey.roster, [deposit]).deposits.get(deposit.group, CURRENT)
+        if state != CURRENT:
+            latest = found.key.revisions[-1]
+            about = {"key_owner": latest.key_owner, "host": latest.host, "key": latest.place}
+            rows.append({"key_id": key_id, **about, "archived": latest.created, "state": state})
+    return rows

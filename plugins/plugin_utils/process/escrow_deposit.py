@@ -12,8 +12,7 @@ the signing register and the successions of agents. Its own event log begins wit
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import islice
+from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -26,9 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import successions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    decisions,
     deposit_format,
-    destroyed_archives,
+    deposits,
     event_log,
     handovers,
     numbered,
@@ -37,6 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.deposit_receipt import list_lacking
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import ArchivedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.explanations import name_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
@@ -52,45 +55,54 @@ def run(task: ControllerTask) -> dict:
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
     before = _read_deposit(dest, group)
     head = event_log.read_head(task.vault)
+    survey = read_survey(task.vault, task.params["recovery_groups"])
+    keys, warnings = _choose_keys(survey, group)
     unfinished = f"{dest}.new"
     _remove(unfinished)
     try:
-        deposit = open_vault({"backend": "sqlite", "path": unfinished})
-        try:
-            keys, warnings = _copy_all(task.vault, deposit, group)
-            objects, digest = deposit_format.digest_of(deposit)
-            result = {"key_count": keys, "objects": objects, "digest": digest, "dest": dest, "warnings": warnings}
-            if before and before.digest == digest and _has_statements(dest, deposit):
-                return {"changed": False, **result}
-            if task.check_mode:
-                return {"changed": True, **result}
-            manifest = deposit_format.Manifest(
-                group=group,
-                created=times.write_time(times.now()),
-                keys=keys,
-                objects=objects,
-                digest=digest,
-                log_number=head.number,
-                log_digest=head.digest,
-                left_out=(f"shares of other recovery groups than {group}", "requests, approvals, events, places"),
-            )
-            deposit.create({paths.MANIFEST: deposit_format.sign_manifest(manifest, signing_key)})
-            event_log.append(
-                deposit,
-                action="deposit",
-                outcome="success",
-                actor=task.actor,
-                host=task.host,
-                detail=f"group {group}: {keys} keys; the owner's log had event {head.number}, {head.digest}",
-            )
-        finally:
-            deposit.close()
-        # The event comes first: a killed run leaves no deposit that the owner's log does not have.
-        task_events.write(task, "deposit", "success", detail=f"group {group}: {keys} keys, digest {digest}")
-        os.replace(unfinished, dest)
+        with open_vault({"backend": "sqlite", "path": unfinished}) as deposit:
+            for start in range(0, len(keys), _KEYS):
+                _copy(task.vault, deposit, keys[start : start + _KEYS], group)
+            manifest = _make_manifest(deposit, group, len(keys), head)
+            is_new = not (before and before.digest == manifest.digest and _has_statements(dest, deposit))
+            _sign(task, deposit, manifest, signing_key)
+        index = {key.key_id: key.revisions[-1].number for key in keys}
+        pages = deposits.write_index(manifest.digest, index)
+        changed = is_new or len(task.vault.exists(pages)) < len(pages)
+        if changed and not task.check_mode:
+            task.vault.create(pages)
+        if is_new and not task.check_mode:
+            # The event comes first: a killed run leaves no deposit that the owner's log does not have.
+            detail = f"group {group}: {len(keys)} keys, digest {manifest.digest}"
+            task_events.write(task, "deposit", "success", detail=detail)
+            os.replace(unfinished, dest)
     finally:
         _remove(unfinished)
-    return {"changed": True, **result}
+    about = {"key_count": len(keys), "objects": manifest.objects, "digest": manifest.digest, "dest": dest}
+    written = deposits.Deposit(group, manifest.created, manifest.digest, index)
+    return {"changed": changed, **about, "results": list_lacking(survey, written), "warnings": warnings}
+
+
+def _make_manifest(deposit: Vault, group: str, keys: int, head: event_log.Head) -> deposit_format.Manifest:
+    objects, digest = deposit_format.digest_of(deposit)
+    return deposit_format.Manifest(
+        group=group,
+        created=times.write_time(times.now()),
+        keys=keys,
+        objects=objects,
+        digest=digest,
+        log_number=head.number,
+        log_digest=head.digest,
+        left_out=(f"shares of other recovery groups than {group}", "requests, approvals, events, places"),
+    )
+
+
+def _sign(task: ControllerTask, deposit: Vault, manifest: deposit_format.Manifest, signing_key: object) -> None:
+    """Add the signed manifest, and the first event of the deposit's own log."""
+    deposit.create({paths.MANIFEST: deposit_format.sign_manifest(manifest, signing_key)})
+    head = f"event {manifest.log_number}, {manifest.log_digest}"
+    detail = f"group {manifest.group}: {manifest.keys} keys; the owner's log had {head}"
+    event_log.append(deposit, action="deposit", outcome="success", actor=task.actor, host=task.host, detail=detail)
 
 
 def _read_deposit(dest: str, group: str) -> deposit_format.Manifest | None:
@@ -129,16 +141,14 @@ def _remove(path: str) -> None:
             raise FileError(f"{path}{end} cannot be removed: {error.strerror}") from error
 
 
-def _copy_all(source: Vault, deposit: Vault, group: str) -> tuple[int, list[str]]:
-    """Copy the keys of a group; returns how many they are, and a warning about keys that it cannot open."""
-    keys = 0
-    others: list[str] = []
-    for chunk in _list_chunks(source):
-        copied, left_out = _copy(source, deposit, chunk, group)
-        keys += copied
-        others += left_out
+def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
+    """The keys that were archived to the group, and a warning about the others. Destroyed keys are neither."""
+    archived = [found.key for found in survey.keys.values() if found.key.revisions and not found.key.is_destroyed]
+    keys = [key for key in archived if _list_revisions(key, group)]
     if not keys:
-        raise OptionError(f"group: no record in this vault names a recovery group {group!r}")
+        names = {each.name for key in archived for item in key.revisions for each in item.groups}
+        raise OptionError(f"group: no record in this vault names a recovery group {group!r}{suggest(group, names)}")
+    others = [name_key(key) for key in archived if not _list_revisions(key, group)]
     if not others:
         return keys, []
     return keys, [
@@ -147,48 +157,33 @@ def _copy_all(source: Vault, deposit: Vault, group: str) -> tuple[int, list[str]
     ]
 
 
-def _list_chunks(vault: Vault) -> Iterator[list[str]]:
-    listed = records.list_objects(vault)
-    while chunk := [key_id for key_id, dummy in islice(listed, _KEYS)]:
-        yield chunk
+def _list_revisions(key: ArchivedKey, group: str) -> list[Record]:
+    return [item for item in key.revisions if any(each.name == group for each in item.groups)]
 
 
-def _copy(source: Vault, deposit: Vault, key_ids: Sequence[str], group: str) -> tuple[int, list[str]]:
-    """Copy what belongs to those of the keys that the group can open; returns how many they are, and names the others.
-
-    Destroyed keys are neither.
-    """
-    own = {}
-    others = []
-    gone = destroyed_archives.find(source, key_ids)
-    for key_id, series in records.walk(source, [key_id for key_id in key_ids if key_id not in gone]).items():
-        named = [
-            item for item in series if isinstance(item, Record) and any(each.name == group for each in item.groups)
-        ]
-        if named:
-            own[key_id] = named
-        else:
-            others += [f"{item.host}:{item.place}" for item in series[-1:] if isinstance(item, Record)]
+def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str) -> None:
+    """Copy what the group needs of these keys."""
+    own = {key.key_id: _list_revisions(key, group) for key in keys}
     parts = {path for revisions in own.values() for item in revisions for path in records.parts_of(item, group)}
     objects = source.read({*stored_shares.list_names(parts), *(paths.signing_key(key_id) for key_id in own)})
     pairs = {pair for revisions in own.values() for pair in successions.list_pairs(revisions)}
     statements = handovers.read_statements(source, pairs)
     for pair, envelopes in statements.items():
         objects.update({paths.succession(*pair, number): each for number, each in enumerate(envelopes, start=1)})
-    held = decisions.find_held(source, own)  # of the others, the holds are lifted by decisions that are not copied
+    held = [key.key_id for key in keys if key.holds]  # the decisions that released other holds are not copied
     for path_of, copied in ((paths.record, own), (paths.freeze, own), (paths.hold, held)):
         for key_id, contents in numbered.read(source, path_of, copied).items():
             objects.update({path_of(key_id, number): content for number, content in enumerate(contents, start=1)})
     frozen = {path.split("/")[1] for path in objects if path.startswith("freezes/")}
     objects.update(source.read(path for key_id in frozen for path in source.list(f"lifts/{key_id}/")))
-    if lost := sorted(_list_needed(own, group, statements) - {stored_shares.name_plainly(path) for path in objects}):
+    intact = {stored_shares.name_plainly(path) for path in objects}.difference(*(key.missing for key in keys))
+    if lost := sorted(_list_needed(own, group, statements) - intact):
         raise VaultError(
             f"the vault lacks {lost[0]} and {len(lost) - 1} more, so no deposit would be whole: run the audit"
         )
     # Records come last: without its parts a record is no archive.
     deposit.create({path: content for path, content in objects.items() if not path.startswith("records/")})
     deposit.create({path: content for path, content in objects.items() if path.startswith("records/")})
-    return len(own), others
 
 
 def _list_needed(own: Mapping[str, Sequence[Record]], group: str, statements: successions.Statements) -> set[str]:

@@ -49,6 +49,7 @@ def make_result(task: ControllerTask) -> dict:
         tokens=params["tokens"],
         inventory=task.inventory,
         requesters=params["requesters"],
+        hosts=frozenset(task.hosts),
     )
     acceptances = accepted_findings.read_acceptances(params["accepted"], wanted.moment.now.date())
     hosts = gathered_facts.read_hosts(
@@ -83,6 +84,7 @@ def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:
         [head for head in heads if head.digest not in lost],
         [mark.lower() for mark in params["known_log_problems"]],
         read_certificates(params["log_signing_certificates"], "log_signing_certificates"),
+        params["recovery_groups"],
     )
     return replace(seen, belongs=places.find_everywhere(task.vault, [host.name for host in hosts]))
 

@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import (
     RecoveryGroup,
 )
@@ -125,6 +125,7 @@ def read_groups(params: Mapping) -> tuple[tuple[RecoveryGroup, ...], dict[str, K
     """
     now = times.now()
     groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], now)
+    require_quorum(params["recovery_groups"])
     return groups, *stored_shares.read_recipients(params["recovery_groups"], groups, now)
 
 

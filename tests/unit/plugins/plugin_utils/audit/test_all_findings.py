@@ -228,6 +228,11 @@ def test_agents_whose_certificates_end(audit, vault):
     assert "3 archived keys" in findings["recovery group admins"]["detail"]
 
 
+def _as_option(member):
+    names = ("encryption_certificate", "signing_certificate")
+    return {"name": member.name, **{name: ssl.DER_cert_to_PEM_cert(getattr(member, name)) for name in names}}
+
+
 def _write_pem(certificate):
     return ssl.DER_cert_to_PEM_cert(made.der(certificate))
 
@@ -246,7 +251,8 @@ def test_every_certificate_of_a_configured_agent_is_watched(audit, vault, member
     members = ("encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate")
     eve = {"name": "eve", **{name: _write_pem(ending if name == member else whole) for name in members}}
     result = audit({}, recovery_groups=[{"name": "admins", "agents": [eve, {**eve, "name": "x", member: None}]}])
-    (row,) = result["audit"]["findings"]
+    stranded, row = result["audit"]["findings"]
+    assert stranded["id"] == "KL038", "eve has no share of the archived key"
     assert (row["id"], row["place"], row["severity"]) == ("KL016", "eve", "medium")
     assert row["detail"].startswith(f"The {what} certificate of the agent eve ends on")
     assert ("enrol" in row["remedy"]) == (what == "post-quantum")
@@ -257,10 +263,12 @@ def test_a_renewed_certificate_counts_and_an_outdated_inventory_too(audit):
     old, new = (made.certificate(key, "ann agent", ("keyAgreement",), days=days) for days in (20, 400))
     ending = [("KL016", "", "ann")]
     for recorded, configured, findings in ((old, new, []), (new, old, ending), (old, None, ending)):
-        group = {"name": "admins", "agents": [{"name": "ann", "encryption_certificate": _write_pem(configured or new)}]}
         member = replace(agent("ann"), agent_id=made.key_id_of(key), encryption_certificate=made.der(recorded))
         fresh = MemoryVault()
-        archive(fresh, made.new_key(), (member, agent("ben")))
+        ben = agent("ben")
+        archive(fresh, made.new_key(), (member, ben))
+        ann = {**_as_option(member), "encryption_certificate": _write_pem(configured or new)}
+        group = {"name": "admins", "agents": [ann, _as_option(ben)]}
         result = audit({}, vault=fresh, recovery_groups=[group] if configured else [])
         assert list_findings(result) == findings
 

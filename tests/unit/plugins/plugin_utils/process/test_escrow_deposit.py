@@ -106,7 +106,7 @@ def test_deposit_receipt_and_what_came_since(escrow, monkeypatch):
     with open_vault({"backend": "sqlite", "path": str(escrow.scene.vault_path)}, True) as vault:
         seen = vault_facts.read_vault(vault, ())
     (finding,) = archive_findings.find_undeposited(seen)
-    assert finding.kind.id == "KL035" and "lacks 1 keys, such as mail1:" in finding.detail
+    assert finding.kind.id == "KL035" and "1 key archived since, such as mail1:" in finding.detail
     assert escrow.write()["key_count"] == 3
 
 
