@@ -13,6 +13,7 @@ from __future__ import annotations
 import ast
 import json
 import os
+import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -25,10 +26,12 @@ _PARTS = ("type", "elements", "default", "choices", "required", "aliases")
 _KINDS = ("filter", "lookup", "test", "callback")
 #: Of the collection's own steps, for no play.
 _INTERNAL = {"step", "relay"}
+#: Lists the variables that users set, as that checkout understands them.
+_VARIABLE_NAMES = "plugins/plugin_utils/variable_names.py"
 
 
 def describe(checkout: Path) -> dict:
-    """Modules, plugins, roles, playbooks and error classes, as far as a play depends on them."""
+    """Modules, plugins, roles, playbooks, variables and error classes, as far as a play depends on them."""
     environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(checkout / ".build" / "collections")}
     command = ["ansible-doc", "--metadata-dump", "keyops.lifecycle"]
     dumped = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout
@@ -45,6 +48,7 @@ def describe(checkout: Path) -> dict:
         "plugins": {kind: {name: _module(entry) for name, entry in documented[kind].items()} for kind in _KINDS},
         "roles": {name: _role(entry) for name, entry in documented["role"].items()},
         "playbooks": sorted(path.stem for path in (checkout / "playbooks").glob("[!_]*.yml")),
+        "variables": sorted(runpy.run_path(str(checkout / _VARIABLE_NAMES))["list_settable"]()),
         "action_groups": {
             name: sorted([*members, *(old for old, target in renamed.items() if target in members)])
             for name, members in runtime["action_groups"].items()

@@ -4,7 +4,7 @@
 
 """A play that was written for a release works with this checkout: all that it could use is still what it was.
 
-``tests/released/interface.json`` holds it. New things may come: options that are not required, choices, return values.
+``tests/released/<commit>.json`` holds it. New things may come: options that are not required, choices, return values.
 """
 
 from __future__ import annotations
@@ -13,10 +13,11 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from interface import describe
 
 CHECKOUT = Path(__file__).parents[2]
-#: What differs by intent: a play gets what it got, or what it should have got.
+#: What differs from a03f6f0 by intent: a play gets what it got, or what it should have got.
 _MODE = "a new file gets the released default; a file that exists keeps the access that somebody gave it"
 MEANT = {
     **{f"/modules/{name}/options/keys/options/mode/default": _MODE for name in ("csr", "csr_on_token")},
@@ -51,9 +52,15 @@ def newly_required(released: dict, present: dict, place: str) -> Iterator[str]:
             yield f"{place}/{name} is required now"
 
 
-def test_a_play_finds_all_that_it_used() -> None:
-    released = json.loads((CHECKOUT / "tests" / "released" / "interface.json").read_text())
-    missing = [line for line in broken(released, describe(CHECKOUT)) if line.split(" ")[0] not in MEANT]
+@pytest.fixture(name="present", scope="module")
+def _present() -> dict:
+    return describe(CHECKOUT)
+
+
+@pytest.mark.parametrize("release", sorted(CHECKOUT.glob("tests/released/*.json")), ids=lambda path: path.stem)
+def test_a_play_finds_all_that_it_used(release: Path, present: dict) -> None:
+    meant = MEANT if release.stem == "a03f6f0" else {}
+    missing = [line for line in broken(json.loads(release.read_text()), present) if line.split(" ")[0] not in meant]
     assert not missing, "\n".join(missing)
 
 
