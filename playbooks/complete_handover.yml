@@ -43,12 +43,18 @@
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: keyops_completed
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_completed.summary }}"
+      when: keyops_completed.summary | length > 0
+
     - name: Say what it means
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_count ~ ' record(s) have ' ~ keyops_new ~ '. This takes nothing back: old shares and an old copy of the vault still open what they '
+          {{ keyops_count ~ ' record(s) ' ~ ('would have ' if ansible_check_mode else 'have ') ~ keyops_new
+             ~ '. This takes nothing back: old shares and an old copy of the vault still open what they '
              ~ 'opened before.' if keyops_count | int > 0
-             else 'Nothing was completed: the warning says who or what is missing.' if keyops_completed.results
+             else 'Nothing was completed.' if keyops_completed.results
              else 'There was nothing left to do: all records have ' ~ keyops_new ~ '.'
           }}{{ ' Rotate the keys of ' ~ keyops_owners | join(', ') ~ ' to protect new data.' if keyops_owners else ''
           }}{{ ' The group ID is ' ~ keyops_completed.group_id ~ '.' if keyops_group is defined else '' }}

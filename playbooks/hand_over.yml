@@ -52,6 +52,8 @@
       check_mode: true
       register: keyops_looked_at
       changed_when: false
+      # One bad share must not hold back the others: the real run reports it.
+      failed_when: keyops_looked_at.successor_id is undefined
 
     - name: Ask whether to hand over
       ansible.builtin.pause:
@@ -76,11 +78,16 @@
       keyops.lifecycle.share_handover: *handover
       register: keyops_handover
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_handover.summary }}"
+      when: keyops_handover.summary | length > 0
+
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_handover.results | selectattr('changed') | length }} share(s) were handed to {{ keyops_handover.successor }}, who now
-          runs the playbook take_over with keyops_predecessor={{ keyops_agent }}.{{ keyops_pass_on }}
+          {{ keyops_handover.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
+          handed to {{ keyops_handover.successor }}, who then runs the playbook take_over with keyops_predecessor={{ keyops_agent }}.{{ keyops_pass_on }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -57,6 +57,8 @@
       check_mode: true
       register: keyops_looked_at
       changed_when: false
+      # One bad share must not hold back the others: the real run reports it.
+      failed_when: keyops_looked_at.successor_id is undefined
 
     - name: Ask whether to go on
       ansible.builtin.pause:
@@ -82,10 +84,15 @@
       keyops.lifecycle.share_repair: *repair
       register: keyops_repair
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_repair.summary }}"
+      when: keyops_repair.summary | length > 0
+
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_repair.results | selectattr('changed') | length }} share(s) were
+          {{ keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
           {{ 'worked out for ' ~ keyops_repair.successor ~ ', who now runs the playbook take_over with keyops_predecessor=' ~ keyops_lost_agent
              if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ keyops_pass_on }}
 

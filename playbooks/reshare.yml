@@ -64,6 +64,8 @@
       check_mode: true
       register: keyops_looked_at
       changed_when: false
+      # One bad share must not hold back the others: the real run reports it.
+      failed_when: keyops_looked_at.successor_id is undefined
 
     - name: Ask whether to go on
       ansible.builtin.pause:
@@ -98,10 +100,15 @@
       keyops.lifecycle.share_repair: *reshare
       register: keyops_repair
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_repair.summary }}"
+      when: keyops_repair.summary | length > 0
+
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_repair.results | selectattr('changed') | length }} share(s) were
+          {{ keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
           {{ 'made anew. Every agent of the new group now runs the playbook take_over with keyops_group=' ~ keyops_group ~ ', ' ~ keyops_prover
              ~ ' last. Until then nothing is proven: the old agents keep their keys'
              if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ keyops_pass_on }}

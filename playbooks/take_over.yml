@@ -53,10 +53,16 @@
         post_quantum_key_passphrase: "{{ keyops_in_file }}"
       register: keyops_takeover
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_takeover.summary }}"
+      when: keyops_takeover.summary | length > 0
+
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_right ~ ' share(s) are right, and signed for' if keyops_right | int > 0 else 'No share was left to take over' }}.
+          {{ keyops_right ~ ' share(s) are right, and ' ~ ('would be ' if ansible_check_mode else '') ~ 'signed for'
+             if keyops_right | int > 0 else 'No share was left to take over' }}.
           {{ keyops_next }}.{{ keyops_pass_on }}
       vars:
         keyops_right: "{{ keyops_takeover.results | rejectattr('problem') | length }}"
@@ -65,8 +71,6 @@
           {{ 'An administrator now puts ' ~ keyops_agent ~ ' in the place of ' ~ keyops_predecessor ~ ' in keyops_recovery_groups, and runs the '
              ~ 'playbook complete_handover with keyops_agent=' ~ keyops_predecessor if keyops_group is not defined
              else 'Next, ' ~ keyops_takeover.awaited | join(', then ') ~ ' must run this playbook. After that ' ~ keyops_completion if keyops_takeover.awaited
-             else 'Others were refused, as the warnings say: the old agents repeat the playbook reshare, with another recipient'
-             if keyops_takeover.results | selectattr('problem') | length > 0
              else 'All agents of the group have done this. Now ' ~ keyops_completion }}
 
     - name: Warn of mistakes in the inventory

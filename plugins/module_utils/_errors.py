@@ -407,6 +407,10 @@ class QuorumNotReached(RecoveryError):
     """Fewer than m agents of one group have approved, or have released their shares."""
 
 
+class HandoverIncomplete(RecoveryError):
+    """A handover step left keys undone; the message names who must do what."""
+
+
 class WrappedKeyNotProven(RecoveryError):
     """Whoever made the share did not show that it knew the wrapped key in it: it may be out of another message."""
 

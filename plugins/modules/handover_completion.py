@@ -21,9 +21,10 @@ description:
     create records and shares.
   - This takes nothing back. Whoever has the leaving agent's old shares and a copy of the vault opens, with the other
     agents, what the agent could open before. M(keyops.lifecycle.key_rotation) protects new data.
+  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
 options:
   agent:
-    description: Name of the leaving agent in the records. Either this or O(group) is needed.
+    description: Name or agent ID of the leaving agent in the records. Either this or O(group) is needed.
     type: str
   group:
     description: Name of the recovery group that has got new shares. O(recovery_groups) has it as it is to be.
@@ -92,6 +93,11 @@ group_id:
   description: The ID of the group as O(recovery_groups) has it. The old agents compare it before they release anything.
   returned: when O(group) is given
   type: str
+summary:
+  description: What was done, as a line for each of the first ten keys.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -19,6 +19,7 @@ description:
     key.
   - The successor then runs M(keyops.lifecycle.share_takeover), and an administrator
     M(keyops.lifecycle.handover_completion). A second run hands over only what is missing.
+  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.vault_group
@@ -88,6 +89,11 @@ successor_id:
   description: ID of the successor, the key ID of its encryption certificate. Compare it with what the successor says.
   returned: success
   type: str
+summary:
+  description: What was done, as a line for each of the first ten keys.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -22,12 +22,13 @@ description:
   - For that moment, the recipient's machine could open every one of these keys, and so could the prover's.
   - The successor, or each agent of the new group, then runs M(keyops.lifecycle.share_takeover), and an administrator
     M(keyops.lifecycle.handover_completion).
+  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
 options:
   lost:
-    description: Name of the lost agent in the recovery groups. Needs O(successor).
+    description: Name or agent ID of the lost agent in the recovery groups. Needs O(successor).
     type: str
   recipient:
-    description: Name of the agent who works out the lost shares, or makes the new ones.
+    description: Name or agent ID of the agent who works out the lost shares, or makes the new ones.
     type: str
     required: true
   new_group:
@@ -187,6 +188,11 @@ groups:
       returned: success
 recipient_ids:
   description: IDs of the recipient. Compare them with what the recipient says.
+  returned: success
+  type: list
+  elements: str
+summary:
+  description: What was done, as a line for each of the first ten keys.
   returned: success
   type: list
   elements: str

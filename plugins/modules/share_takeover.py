@@ -18,9 +18,10 @@ description:
     releases its share to the agent who proves them. That one runs this last, opens shares of a quorum, and signs when
     all new shares fit each other and the old ones.
   - Runs on the successor's own machine, with C(connection=local); other connections are rejected.
+  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
 options:
   predecessor:
-    description: Name of the leaving agent in the recovery groups. Either this or O(group) is needed.
+    description: Name or agent ID of the leaving agent in the recovery groups. Either this or O(group) is needed.
     type: str
   group:
     description: Name of the recovery group that has got new shares.
@@ -83,6 +84,11 @@ agent_id:
 awaited:
   description: Names of the other agents of the new group who have not taken over their shares yet; its prover is last.
   returned: when O(group) is given
+  type: list
+  elements: str
+summary:
+  description: What was done, as a line for each of the first ten keys.
+  returned: success
   type: list
   elements: str
 error_class:

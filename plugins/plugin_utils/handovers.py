@@ -15,7 +15,7 @@ from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
     handover_statement,
     successions,
@@ -123,16 +123,10 @@ def list_taken(envelopes: Iterable[bytes]) -> set[Place]:
     return taken
 
 
-def ids_of(sound: Mapping[str, Iterable[Record]], name: str) -> set[str]:
-    """The IDs that records have for an agent of this name."""
-    return {
-        agent.agent_id
-        for revisions in sound.values()
-        for revision in revisions
-        for group in revision.groups
-        for agent in group.agents
-        if agent.name == name
-    }
+def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:
+    """Every group of these revisions."""
+    for key_id, series in revisions.items():
+        yield from (((key_id, item.number, group.name), group) for item in series for group in item.groups)
 
 
 def colleagues_of(sound: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:

@@ -54,20 +54,18 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path, scene: story.Scene
         own = {"keyops_agent": agent.name, "keyops_agent_dir": str(agent.folder), "keyops_group": "office"}
         return name, {**own, **variables}
 
-    released, dummy, made, early, *taken, completed = controller.playbooks(
+    released, dummy, made = controller.playbooks(host, *(of("reshare", agent, **to) for agent in old))
+    early = controller.start_playbook(host, *of("complete_handover", old[0]))
+    assert early.process.wait(timeout=600) != 0 and "carl, dora must run take_over" in early.text()
+    *taken, completed = controller.playbooks(
         host,
-        *(of("reshare", agent, **to) for agent in old),
-        of("complete_handover", old[0]),
         *(of("take_over", agent) for agent in (new[2], new[1], new[0])),
         of("complete_handover", old[0]),
     )
     assert "1 share(s) were released to agent-3" in released
     assert f"If {scene.vault_path} is a copy of the vault, pass it on" in released
     assert "1 share(s) were made anew" in made
-    assert "only these open them" in early and "dora, carl must run take_over" in early.replace(
-        "carl, dora", "dora, carl"
-    )
-    assert "Nothing was completed" in early and "The group ID is" in early
+    assert f"{key_id[:16]}: completed" in completed and "The group ID is" in completed
     for text, following in zip(taken, ("Next, carl, then berta", "Next, berta", "All agents"), strict=True):
         assert "1 share(s) are right" in text and following in text
     assert "1 record(s) have the new agents of office" in completed

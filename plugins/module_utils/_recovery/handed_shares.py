@@ -45,7 +45,7 @@ def seal_all(
     """
     handed: list[HandedShare] = []
     problems: list[KeyopsError] = []
-    for group, agent in release.places_of(revision, keys):
+    for group, agent in release.places_of_keys(revision, keys):
         try:
             _check_free(revision, group, agent, successor)
             share = release.open_share(revision, group, agent, messages, keys)

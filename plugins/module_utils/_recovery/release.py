@@ -95,13 +95,17 @@ def require_same_facts(request: RecoveryRequest, record: Record) -> None:
 
 
 def places_of(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
-    """Where the record names this agent with this encryption key and this signing key (it may be in several groups)."""
+    """Where the record has this agent's keys under this agent's name."""
+    return [(group, agent) for group, agent in places_of_keys(record, keys) if agent.name == keys.name]
+
+
+def places_of_keys(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
+    """Where the record has this encryption key and this signing key, under any name and in any group."""
     return [
         (group, agent)
         for group in record.groups
         for agent in group.agents
-        if agent.name == keys.name
-        and agent.agent_id == keys.agent_id == key_id_of_certificate(agent.encryption_certificate)
+        if agent.agent_id == keys.agent_id == key_id_of_certificate(agent.encryption_certificate)
         and key_id_of_certificate(agent.signing_certificate) == keys.signer_id
     ]
 

@@ -10,7 +10,7 @@ Of each key, the new group takes the old one's place when
 2. each new agent has signed that it has its share, and all have seen the same digests;
 3. the prover, one of them, has signed that shares with these digests are right.
 
-Until then the key keeps its old agents and their shares, and is named.
+Until then the key keeps its old agents and their shares, and the task fails.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
     FormatError,
     OptionError,
     RecoveryError,
@@ -33,14 +32,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import successions, takeover_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, make_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import missing_steps, new_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
+    completion_verdict,
+    missing_steps,
+    new_revisions,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recorded_members import Members
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 
@@ -51,7 +57,10 @@ def run(task: ControllerTask) -> dict:
     recipients, warnings = stored_shares.read_recipients(options, groups, times.now())
     wanted = next((group for group in groups if group.name == name), None)
     if wanted is None:
-        raise OptionError(f"recovery_groups: has no group {name!r}; put the new agents and their threshold there first")
+        nearest = suggest(name, [group.name for group in groups])
+        raise OptionError(f"recovery_groups: has no group {name!r}{nearest}; it must list the new agents and threshold")
+    members = Members(task.vault)
+    members.require_group("group", name)
     reshared = _Reshared(task.vault, wanted)
     change = new_revisions.Change(
         is_concerned=reshared.is_concerned,
@@ -60,24 +69,23 @@ def run(task: ControllerTask) -> dict:
         detail=f"the group {name} has other agents or another threshold",
     )
     results: list[dict] = []
-    is_named = False
     for sound, present in handovers.walk_present(task.vault):
-        revisions = [revision for series in sound.values() for revision in series]
-        is_named = is_named or any(group.name == name for revision in revisions for group in revision.groups)
-        reshared.add_signers(revisions)
+        reshared.add_signers(revision for series in sound.values() for revision in series)
         results += new_revisions.add(task, sound, present, change, recipients)
-    if not is_named:
-        raise AgentUnknown(f"group: no record in this vault names a group {name!r}")
-    missing = [row for row in results if row["state"] == "missing"]
-    left = sorted({f"{row['key_id'][:16]}... of {row['key_owner']}" for row in missing})
-    group_id = make_new_group(wanted).agent_id
-    if left:
-        warnings.append(
-            f"{len(left)} keys still have the old agents of {name!r}, and only these open them: "
-            f"{', '.join(left[:20])}. {missing_steps.explain_group(task.vault, name, group_id, missing)}"
-        )
-    result = {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
-    return {**result, "group_id": group_id}
+    return add_warnings(_conclude(task, results, make_new_group(wanted), members.names), warnings)
+
+
+def _conclude(task: ControllerTask, results: list[dict], new: NewGroup, names: Mapping[str, str]) -> dict:
+    result = completion_verdict.conclude(
+        task,
+        results,
+        lambda group: successions.is_concerned(group, "", new),
+        lambda missing: missing_steps.explain_group(task.vault, names, new.name, new.agent_id, missing),
+    )
+    if result.get("failed") and task.check_mode and not missing_steps.read_about(task.vault, names, new.agent_id):
+        # This is the first step of resharing: the administrator asks for the group ID.
+        result = {"changed": False, "results": results, "summary": [], "warnings": [result["msg"]]}
+    return {**result, "group_id": new.agent_id}
 
 
 #: Digests of a sealed share, and of the values in it.

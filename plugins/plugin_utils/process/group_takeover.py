@@ -10,10 +10,10 @@ What it has taken over before is left out, so a run that was ended goes on where
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, FormatError, ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import takeover_statement
@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.success
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import awaited_takeovers, handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import handover_result, task_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recorded_members import Members
 
 #: Handovers in one call: each may have some hundred shares.
 _HANDOVERS = 4
@@ -37,7 +38,7 @@ def take_over(task: ControllerTask, own_id: str) -> dict:
     name = task.params["group"]
     places, old_ids = _find_places(task, name)
     if not old_ids:
-        raise AgentUnknown(f"group: no record in this vault names a group {name!r}")
+        Members(task.vault).require_group("group", name)
     groups: dict[NewGroup, _Inbox] = {}
     results: list[dict] = []
     for signer in sorted(old_ids):
@@ -54,7 +55,19 @@ def take_over(task: ControllerTask, own_id: str) -> dict:
             f"nobody has made new shares of the group {name!r} for this agent (agent ID {own_id}). That takes the "
             "playbook reshare on the recipient's machine, with the certificates of this agent"
         )
-    return {"results": results, **_find_awaited(task, own_id, groups, places, old_ids)}
+    awaited = _find_awaited(task, own_id, groups, places, old_ids)
+    return {**_conclude(task, results, groups.values(), awaited["awaited"]), **awaited}
+
+
+def _conclude(task: ControllerTask, results: list[dict], inboxes: Collection[_Inbox], awaited: list[str]) -> dict:
+    """A refused share is no failure once another recipient has supplied a valid one."""
+    rows = [((row["key_id"], row["record"], row["group"]), row["problem"]) for row in results]
+    taken = {place for place, problem in rows if not problem}.union(*(inbox.taken_places for inbox in inboxes))
+    undone = {place[0]: problem for place, problem in rows if place not in taken}
+    remedy = "If a share is wrong, the old agents must repeat reshare with another recipient"
+    if awaited and any(inbox.own_id == inbox.new.prover_id for inbox in inboxes):
+        remedy = f"{', '.join(awaited)} must run take_over first; then run it again. {remedy}"
+    return handover_result.conclude(task, results, "taken over", undone, remedy)
 
 
 def _find_awaited(
@@ -91,9 +104,7 @@ def _find_places(task: ControllerTask, name: str) -> tuple[set[handovers.Place],
 
 
 def _list_groups(revisions: handovers.Sound, name: str) -> Iterator[tuple[handovers.Place, RecordedGroup]]:
-    for key_id, series in revisions.items():
-        for revision in series:
-            yield from (((key_id, revision.number, name), group) for group in revision.groups if group.name == name)
+    return ((place, group) for place, group in handovers.list_groups(revisions) if group.name == name)
 
 
 class _Inbox:
@@ -108,7 +119,9 @@ class _Inbox:
         self.path_of = paths.succession if own_id == new.prover_id else paths.takeover
         self._vault, self._old_ids = task.vault, old_ids
         self._taken: set[str] = set()
-        for envelope in handovers.read_takeovers(task.vault, new.agent_id, own_id, self.path_of):
+        takeovers = handovers.read_takeovers(task.vault, new.agent_id, own_id, self.path_of)
+        self.taken_places = handovers.list_taken(takeovers)
+        for envelope in takeovers:
             with contextlib.suppress(FormatError):  # whatever that is, it takes nothing over
                 self._taken.update(share.share for share in takeover_statement.read_takeover(envelope).shares)
         self._released = HandedOver(task.vault, paths.replacement, own_id)

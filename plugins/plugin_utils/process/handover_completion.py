@@ -7,7 +7,7 @@
 1. A share counts when the successor, whom ``recovery_groups`` names, has signed for it, and the leaving agent, whom the
    record names; for a lost one, a quorum of its group (successions.py).
 2. The shares are created, then a new revision of each record: the same sealed key, groups and shares, with the
-   successor in the place of the leaving agent. What is missing stays with the leaving agent, and is named.
+   successor in the place of the leaving agent. What is missing stays with the leaving agent, and the task fails.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
     FormatError,
     OptionError,
     RecoveryError,
@@ -37,11 +36,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handovers import Place
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
+    completion_verdict,
     group_completion,
     missing_steps,
     new_revisions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.new_revisions import make_agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recorded_members import Members
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 
@@ -92,34 +94,31 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
     groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, times.now())
     successors = {agent.agent_id: agent for group in groups for agent in group.agents}
-    taken: dict[str, list[_Taken]] = {}
+    members = Members(task.vault)
+    named = members.resolve("agent", name)
+    leaving = named - successors.keys()  # the successor may have the same name
+    taken = {
+        agent_id: [item for successor in successors.values() if (item := _read_taken(task.vault, successor, agent_id))]
+        for agent_id in leaving
+    }
     results: list[dict] = []
-    is_named = False
     for sound, present in handovers.walk_present(task.vault):
-        for agent_id in handovers.ids_of(sound, name) - taken.keys():
-            if agent_id in successors:
-                raise OptionError(
-                    f"recovery_groups: {name!r} is still an agent there. Put the successor in its place first, or "
-                    "hosts go on archiving to the agent who leaves"
-                )
-            taken[agent_id] = [
-                item for successor in successors.values() if (item := _read_taken(task.vault, successor, agent_id))
-            ]
         for agent_id, items in taken.items():
             for item in items:
                 item.add_signers(handovers.colleagues_of(sound, agent_id))
-        is_named = is_named or bool(taken)
         results += new_revisions.add(task, sound, present, _make_change(name, taken, sound, present), recipients)
-    if not is_named:
-        raise AgentUnknown(f"agent: no record in this vault names an agent {name!r}")
-    missing = [row for row in results if row["state"] == "missing"]
-    left = sorted({f"{row['key_id'][:16]}... of {row['key_owner']}" for row in missing})
-    if left:
-        warnings.append(
-            f"{len(left)} keys still have {name!r} as an agent: {', '.join(left[:20])}. "
-            f"{missing_steps.explain_agent(task.vault, name, successors, missing)}"
+    if not leaving or (not results and named != leaving and missing_steps.has_successor(task.vault, named - leaving)):
+        raise OptionError(
+            f"recovery_groups: {name!r} is still an agent there, with the same keys. Replace that entry with the "
+            "successor's agent.yml first, or hosts keep archiving to the agent who leaves"
         )
-    return {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
+    result = completion_verdict.conclude(
+        task,
+        results,
+        lambda group: any(agent.agent_id in leaving for agent in group.agents),
+        lambda missing: missing_steps.explain_agent(task.vault, members.names, name, leaving, successors, missing),
+    )
+    return add_warnings(result, warnings)
 
 
 def _read_taken(vault: Vault, successor: RecoveryAgent, agent_id: str) -> _Taken | None:
@@ -141,8 +140,10 @@ def _make_change(
         return [revision, *(sound[revision.key_id] if revision in present[revision.key_id] else ())]
 
     return new_revisions.Change(
-        is_concerned=lambda revision: any(agent.name == name for group in revision.groups for agent in group.agents),
-        replace=lambda revision: _replace_agent(revision, name, taken, list_sources(revision)),
+        is_concerned=lambda revision: any(
+            agent.agent_id in taken for group in revision.groups for agent in group.agents
+        ),
+        replace=lambda revision: _replace_agent(revision, taken, list_sources(revision)),
         key_detail=f"successor of {name}",
         detail=f"{name} is no agent of these keys any more",
     )
@@ -160,13 +161,13 @@ def _find_share(item: _Taken, sources: Iterable[Record], name: str, leaving: Rec
 
 
 def _replace_agent(
-    revision: Record, name: str, taken: Mapping[str, Sequence[_Taken]], sources: Sequence[Record]
+    revision: Record, taken: Mapping[str, Sequence[_Taken]], sources: Sequence[Record]
 ) -> tuple[tuple[RecordedGroup, ...], dict[str, bytes]]:
     """The groups with successors in the agent's places, as far as they have taken its shares; and these shares."""
     objects: dict[str, bytes] = {}
 
     def succeed(group: RecordedGroup, agent: RecordedAgent) -> RecordedAgent:
-        for item in taken.get(agent.agent_id, ()) if agent.name == name else ():
+        for item in taken.get(agent.agent_id, ()):
             if share := _find_share(item, sources, group.name, agent):
                 path_of = paths.layered_share if share.message_digest else paths.share
                 objects[path_of(item.successor.agent_id, share.digest)] = share.message

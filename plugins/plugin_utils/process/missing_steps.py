@@ -4,7 +4,7 @@
 
 """Why a change of agents is not complete: who has to do what, as far as the vault shows it.
 
-Only to tell people what comes next: nothing here is verified, and no decision depends on it.
+Only to tell people what comes next: nothing here is verified, and nothing is stored because of it.
 """
 
 from __future__ import annotations
@@ -27,16 +27,14 @@ _MERGE = (
 )
 
 
-def explain_group(vault: Vault, group: str, group_id: str, missing: Iterable[Mapping]) -> str:
+def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Mapping]) -> str:
     """What is missing before a new group takes the place of an old one.
 
     Args:
         missing: the rows of the revisions that have the old group.
     """
     places = {(row["key_id"], row["record"], group) for row in missing}
-    names = _list_agents(vault)
-    said = handovers.read_statements(vault, {(group_id, agent_id) for agent_id in names})
-    statements = [(agent_id, envelope) for (dummy, agent_id), each in said.items() for envelope in each]
+    statements = read_about(vault, names, group_id)
     if maker := awaited_takeovers.find_maker(statements):
         maker_id, new = maker
         if awaited := awaited_takeovers.list_awaited(vault, new, maker_id, places):
@@ -47,15 +45,20 @@ def explain_group(vault: Vault, group: str, group_id: str, missing: Iterable[Map
     return f"No old agent has run reshare for the group with the ID {group_id}. {_MERGE}"
 
 
-def explain_agent(vault: Vault, name: str, successor_ids: Collection[str], missing: Iterable[Mapping]) -> str:
+def explain_agent(
+    vault: Vault,
+    names: Mapping[str, str],
+    name: str,
+    leaving: Collection[str],
+    successor_ids: Collection[str],
+    missing: Iterable[Mapping],
+) -> str:
     """What is missing before a successor takes the place of an agent.
 
     Args:
         successor_ids: of all agents in ``recovery_groups``.
         missing: the rows of the revisions that have the agent.
     """
-    names = _list_agents(vault)
-    leaving = {agent_id for agent_id, known in names.items() if known == name}
     try:
         said = [item for item in _walk_statements(vault) if item[1].agent_id in leaving]
     except VaultForbidden:  # a server whose policies are of an earlier release lists no statements
@@ -79,16 +82,28 @@ def explain_agent(vault: Vault, name: str, successor_ids: Collection[str], missi
     return f"{name} has not run hand_over; if the keys of {name} are lost, m others run replace_agent. {_MERGE}"
 
 
-def _list_agents(vault: Vault) -> dict[str, str]:
-    """The name of each agent that a record has or had, by ID."""
-    return {
-        agent.agent_id: agent.name
-        for sound, dummy in handovers.walk_present(vault)
-        for series in sound.values()
-        for revision in series
-        for group in revision.groups
-        for agent in group.agents
-    }
+def explain_nothing_handed(
+    vault: Vault, names: Mapping[str, str], name: str, leaving: Collection[str], successor_id: str
+) -> str:
+    """What must happen before a successor can take anything over."""
+    said = [item for item in _read(read_about(vault, names, successor_id)) if item[1].agent_id in leaving]
+    if released := _describe_released(said, names):
+        return f"{released} must run replace_agent first"
+    return f"{name} must run hand_over first, with this agent's agent.yml; for a lost agent, m others run replace_agent"
+
+
+def read_about(vault: Vault, agent_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
+    """The statements of these agents about a successor or a new group, each with its signer's ID."""
+    said = handovers.read_statements(vault, {(successor_id, agent_id) for agent_id in agent_ids})
+    return [(agent_id, envelope) for (dummy, agent_id), each in said.items() for envelope in each]
+
+
+def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
+    """Whether somebody has named a successor for one of these agents."""
+    try:
+        return any(handover.agent_id in agent_ids for dummy, handover in _walk_statements(vault))
+    except VaultForbidden:  # as in explain_agent
+        return False
 
 
 def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:

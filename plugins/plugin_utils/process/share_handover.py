@@ -12,19 +12,24 @@ from __future__ import annotations
 
 import time
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.share_handover import read_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events, vault_contents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
+    handover_result,
+    task_events,
+    vault_contents,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import require_own_machine
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recorded_members import Members
 
 #: Seconds between two words about the progress.
 _PAUSE = 10.0
+_REMEDY = "Correct that and run hand_over again. If a share is lost, the other agents must run replace_agent"
 
 
 def run(task: ControllerTask) -> dict:
@@ -36,52 +41,48 @@ def run(task: ControllerTask) -> dict:
 
 
 def _hand_over(task: ControllerTask, successor: Successor) -> dict:
-    before: dict[str, set[handovers.Place]] = {}
+    own_id = task.call("identify").relay["agent_id"]
+    Members(task.vault).require_own(task.params["agent"], own_id)
+    before = {
+        share.place
+        for *dummy, handover in handovers.walk_handovers(task.vault, paths.handover, successor.agent_id, own_id)
+        if (handover.agent_id, handover.successor) == (own_id, successor)
+        for share in handover.shares
+    }
     results: list[dict] = []
-    seen, last, is_named = 0, time.monotonic(), False
-    for sound, present in handovers.walk_present(task.vault):
-        for agent_id in handovers.ids_of(sound, task.params["agent"]) - before.keys():
-            before[agent_id] = {
-                share.place
-                for *dummy, handover in handovers.walk_handovers(
-                    task.vault, paths.handover, successor.agent_id, agent_id
-                )
-                if (handover.agent_id, handover.successor) == (agent_id, successor)
-                for share in handover.shares
-            }
-        is_named = is_named or bool(before)
+    undone: dict[str, str] = {}
+    seen, last = 0, time.monotonic()
+    for dummy2, present in handovers.walk_present(task.vault):
         missing = {
             key_id: wanted
             for key_id, revisions in present.items()
-            if (wanted := [revision for revision in revisions if _is_missing(revision, task.params["agent"], before)])
+            if (wanted := [revision for revision in revisions if _is_missing(revision, own_id, before)])
         }
         if missing:
-            results += _hand_over_some(task, successor, missing)
+            results += _hand_over_some(task, own_id, successor, missing)
+            undone.update(dict.fromkeys(missing, "its record has another signing key for this agent"))
         seen += len(present)
         if time.monotonic() > last + _PAUSE:
             last = time.monotonic()
             task.show(f"share_handover: {seen} keys so far")
-    if not is_named:
-        raise AgentUnknown(f"no record in this vault names an agent {task.params['agent']!r}")
-    problems = [f"{row['key_id'][:16]}...: {text}" for row in results for text in row["problems"]]
-    result = {
-        **{"changed": any(row["changed"] for row in results), "results": results},
-        **{"successor": successor.name, "successor_id": successor.agent_id},
-    }
-    return add_warnings(result, [f"not handed over: {text}" for text in problems])
+    handed = {key_id for key_id, *dummy in before} | {row["key_id"] for row in results}
+    undone = {key_id: text for key_id, text in undone.items() if key_id not in handed}
+    undone.update({row["key_id"]: text for row in results for text in row["problems"]})
+    result = handover_result.conclude(task, results, "handed over", undone, _REMEDY)
+    return {**result, "successor": successor.name, "successor_id": successor.agent_id}
 
 
-def _is_missing(revision: Record, name: str, before: dict[str, set[handovers.Place]]) -> bool:
+def _is_missing(revision: Record, own_id: str, before: set[handovers.Place]) -> bool:
     """Whether the successor has not got every share that the agent has of this revision."""
     return any(
-        agent.name == name and (revision.key_id, revision.number, group.name) not in before[agent.agent_id]
+        agent.agent_id == own_id and (revision.key_id, revision.number, group.name) not in before
         for group in revision.groups
         for agent in group.agents
     )
 
 
-def _hand_over_some(task: ControllerTask, successor: Successor, missing: handovers.Sound) -> list[dict]:
-    shares = vault_contents.read_shares(task.vault, missing, task.params["agent"])
+def _hand_over_some(task: ControllerTask, own_id: str, successor: Successor, missing: handovers.Sound) -> list[dict]:
+    shares = vault_contents.read_shares(task.vault, missing, own_id)
     relay = {
         key_id: {
             "records": [canonical.encode(record.dump(revision)) for revision in revisions],

@@ -15,9 +15,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.success
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events, vault_contents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
+    handover_result,
+    task_events,
+    vault_contents,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import require_own_machine
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recorded_members import Members
 
 
 def run(task: ControllerTask) -> dict:
@@ -35,39 +40,52 @@ def _name_action(task: ControllerTask) -> str:
 def _repair(task: ControllerTask) -> dict:
     params = task.params
     successor, dummy = change_options.read(params)
+    pairs = _make_pairs(task, successor)
     results: list[dict] = []
-    pairs: dict[tuple[str, str], _Pair] = {}
-    changing: set[bool] = set()
-    for sound, present in handovers.walk_present(task.vault):
-        lost_ids = {successor.agent_id} if isinstance(successor, NewGroup) else handovers.ids_of(sound, params["lost"])
-        for lost_id in lost_ids:
-            for recipient_id in handovers.ids_of(present, params["recipient"]):
-                pair = pairs.setdefault((lost_id, recipient_id), _Pair(task, successor, lost_id, recipient_id))
-                pair.add_agents(present)
-                if wanted := pair.find_wanted(present):
-                    results += _repair_some(task, wanted, pair)
-        changing |= {
-            successions.is_concerned(group, successor.agent_id, successor)
-            for series in present.values()
-            for revision in series
-            for group in revision.groups
-            if isinstance(successor, NewGroup) and group.name == successor.name
-        }
-    ids = {recipient_id for (dummy, recipient_id), pair in pairs.items() if pair.groups}
-    if not ids and changing != {False}:  # else every key has the new group already
-        who = f"an agent {params['recipient']!r} in a group {successor.name!r} that is to change"
-        who = who if isinstance(successor, NewGroup) else f"both {params['lost']!r} and {params['recipient']!r}"
-        raise AgentUnknown(f"no record in use names {who}: look with prove")
-    problems = [f"{row['key_id'][:16]}...: {row['problem']}" for row in results if row["problem"]]
-    groups = sorted(set().union(*(pair.groups for pair in pairs.values())))
-    result = {
-        **{"changed": any(row["changed"] for row in results), "results": results},
+    is_pending = False
+    for dummy2, present in handovers.walk_present(task.vault):
+        for pair in pairs:
+            is_pending = is_pending or pair.is_pending(present)
+            pair.add_agents(present)
+            if wanted := pair.find_wanted(present):
+                results += _repair_some(task, wanted, pair)
+    ids = {pair.recipient_id for pair in pairs if pair.groups}
+    if is_pending and not ids:
+        raise AgentUnknown(
+            f"no group that still needs this change has both {params['agent']!r} and the recipient "
+            f"{params['recipient']!r}; the playbook status lists the agents of each key"
+        )
+    undone = {row["key_id"]: row["problem"] for row in results if row["problem"]}
+    remedy = f"Another agent of the group must run {_name_action(task)} instead"
+    if awaited := sorted(set().union(*(pair.awaited for pair in pairs))):
+        remedy = f"{' or '.join(awaited)} must run {_name_action(task)} first; then {params['agent']} runs it again"
+    verb = "handed over" if any(pair.own_id == pair.recipient_id for pair in pairs) else "released"
+    groups = sorted(set().union(*(pair.groups for pair in pairs)))
+    return {
+        **handover_result.conclude(task, results, verb, undone, remedy),
         **{"successor": successor.name, "successor_id": successor.agent_id, "recipient_ids": sorted(ids)},
         "groups": [
             {"name": name, "threshold": threshold, "agents": list(agents)} for name, threshold, agents in groups
         ],
     }
-    return add_warnings(result, [f"not done: {text}" for text in problems])
+
+
+def _make_pairs(task: ControllerTask, successor: Successor | NewGroup) -> list[_Pair]:
+    """Resolve every typed name before anything is released."""
+    members = Members(task.vault)
+    if isinstance(successor, NewGroup):
+        members.require_group("new_group", successor.name)
+        lost_ids = {successor.agent_id}
+    else:
+        lost_ids = members.resolve("lost", task.params["lost"]) - {successor.agent_id}
+    if not lost_ids:
+        raise OptionError("successor: has the keys of the lost agent; use the agent.yml of the new enrolment")
+    recipient_ids = members.resolve("recipient", task.params["recipient"]) - lost_ids
+    if not recipient_ids:
+        raise OptionError("recipient: is the lost agent; choose an agent who has their keys")
+    own_id = task.call("identify").relay["agent_id"]
+    members.require_own(task.params["agent"], own_id)
+    return [_Pair(task, successor, own_id, lost, to) for lost in sorted(lost_ids) for to in sorted(recipient_ids)]
 
 
 class _Pair:
@@ -77,7 +95,9 @@ class _Pair:
         groups: name, threshold and agents' names of the groups in use that have the recipient and are to change.
     """
 
-    def __init__(self, task: ControllerTask, successor: Successor | NewGroup, lost_id: str, recipient_id: str) -> None:
+    def __init__(
+        self, task: ControllerTask, successor: Successor | NewGroup, own_id: str, lost_id: str, recipient_id: str
+    ) -> None:
         # Shares go to one agent after the other. Who has got them from this one last has them when all have.
         self.last_id = successor.prover_id if isinstance(successor, NewGroup) else successor.agent_id
         if self.last_id == recipient_id:
@@ -86,24 +106,34 @@ class _Pair:
             )
         self.successor, self.lost_id, self.recipient_id = successor, lost_id, recipient_id
         self.groups: set[tuple[str, int, tuple[str, ...]]] = set()
-        self._vault, self._name = task.vault, task.params["agent"]
-        self._own: set[str] = set()
-        self._done: set[handovers.Place] = set()
+        self.own_id = own_id
+        self.awaited: set[str] = set()
         self._released = HandedOver(task.vault, paths.replacement, recipient_id)
+        path_of, to_id = (paths.handover, self.last_id) if own_id == recipient_id else (paths.replacement, recipient_id)
+        self._done = {
+            share.place
+            for *dummy, handover in handovers.walk_handovers(task.vault, path_of, to_id, own_id)
+            if (handover.agent_id, handover.successor) == (lost_id, successor)
+            for share in handover.shares
+        }
+
+    def is_pending(self, present: handovers.Sound) -> bool:
+        """Whether any of these revisions still needs the change."""
+        groups = handovers.list_groups(present)
+        return any(successions.is_concerned(group, self.lost_id, self.successor) for dummy, group in groups)
+
+    def note_awaited(self, wanted: handovers.Sound, rows: list[dict]) -> None:
+        """Note who has not released a share that the recipient lacks."""
+        groups = dict(handovers.list_groups(wanted))
+        for row in rows:
+            if row["problem"] and self.own_id == self.recipient_id:
+                place = (row["key_id"], row["record"], row["group"])
+                settled = {self.own_id, self.lost_id, *self._released.read([place])}
+                self.awaited.update(agent.name for agent in groups[place].agents if agent.agent_id not in settled)
 
     def add_agents(self, present: handovers.Sound) -> None:
-        """Look at what these agents have done for this, unless that is known."""
-        for own_id in handovers.ids_of(present, self._name) - self._own:
-            self._own.add(own_id)
-            repairs = own_id == self.recipient_id
-            path_of, to_id = (paths.handover, self.last_id) if repairs else (paths.replacement, self.recipient_id)
-            self._done |= {
-                share.place
-                for *dummy, handover in handovers.walk_handovers(self._vault, path_of, to_id, own_id)
-                if (handover.agent_id, handover.successor) == (self.lost_id, self.successor)
-                for share in handover.shares
-            }
-        if self.recipient_id in self._own:
+        """As the recipient, read what the agents of these revisions have released."""
+        if self.recipient_id == self.own_id:
             colleagues = {
                 agent.agent_id
                 for series in present.values()
@@ -126,12 +156,12 @@ class _Pair:
         return any((revision.key_id, revision.number, group.name) not in self._done for group in groups)
 
     def _list_groups(self, revision: record.Record) -> list[RecordedGroup]:
-        """Those that change, and have the recipient."""
+        """Those that change, and have this agent and the recipient."""
         return [
             group
             for group in revision.groups
             if successions.is_concerned(group, self.lost_id, self.successor)
-            and any(agent.agent_id == self.recipient_id for agent in group.agents)
+            and {self.own_id, self.recipient_id} <= {agent.agent_id for agent in group.agents}
         ]
 
     def read_released(self, wanted: handovers.Sound) -> dict[str, list[str]]:
@@ -149,7 +179,7 @@ class _Pair:
 
 
 def _repair_some(task: ControllerTask, wanted: handovers.Sound, pair: _Pair) -> list[dict]:
-    shares = vault_contents.read_shares(task.vault, wanted, task.params["agent"])
+    shares = vault_contents.read_shares(task.vault, wanted, pair.own_id)
     keys = {
         key_id: {
             "records": [canonical.encode(record.dump(revision)) for revision in revisions],
@@ -159,6 +189,7 @@ def _repair_some(task: ControllerTask, wanted: handovers.Sound, pair: _Pair) -> 
     }
     people = {"lost_id": pair.lost_id, "recipient_id": pair.recipient_id}
     reply = task.call("repair", {**people, "keys": keys, "released": pair.read_released(wanted)})
+    pair.note_awaited(wanted, reply.results)
     if any(row["changed"] for row in reply.results) and not task.check_mode:
         done = [(row["key_id"], f"record {row['record']}") for row in reply.results if row["changed"]]
         who = f"{task.params['lost']} ({pair.lost_id[:16]}) is lost; successor {pair.successor.agent_id[:16]}"

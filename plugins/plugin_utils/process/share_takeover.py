@@ -9,7 +9,6 @@ from __future__ import annotations
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
     ObjectNotFound,
     OptionError,
 )
@@ -17,9 +16,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import group_takeover, task_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
+    group_takeover,
+    handover_result,
+    missing_steps,
+    task_events,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import require_own_machine
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recorded_members import Members
 
 #: Handovers in one call: each may have some hundred shares.
 _HANDOVERS = 4
@@ -37,50 +42,70 @@ def _take_over(task: ControllerTask) -> dict:
     if (task.params["predecessor"] is None) == (task.params["group"] is None):
         raise OptionError("name predecessor, whose place you take, or group, which gets new shares")
     own_id = task.call("identify").relay["agent_id"]
-    if task.params["group"]:
-        taken = group_takeover.take_over(task, own_id)
-    else:
-        taken = {"results": _take_from_predecessor(task, own_id)}
-    results = taken["results"]
-    problems = [f"{row['key_id'][:16]}...: {row['problem']}" for row in results if row["problem"]]
-    result = {**taken, "changed": any(row["changed"] for row in results), "agent_id": own_id}
-    return add_warnings(result, [f"not taken over: {text}" for text in problems])
+    take = group_takeover.take_over if task.params["group"] else _take_from_predecessor
+    return {**take(task, own_id), "agent_id": own_id}
 
 
-def _take_from_predecessor(task: ControllerTask, own_id: str) -> list[dict]:
-    results: list[dict] = []
-    is_handed = False
-    for predecessor_id, signers in _find_ids(task).items():
-        taken = handovers.list_taken(handovers.read_takeovers(task.vault, predecessor_id, own_id))
-        handed = (
-            (envelope, {share.place for share in handover.shares} - taken)
-            for signer in sorted(signers)
-            for dummy, envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer)
-            if handover.agent_id == predecessor_id
-        )
-        while some := list(islice(handed, _HANDOVERS)):
-            is_handed = True
-            if places := set().union(*(places for dummy, places in some)):
-                waiting = [envelope for envelope, missing in some if missing]
-                results += _take_some(task, own_id, predecessor_id, waiting, {key_id for key_id, *dummy in places})
-    if not is_handed:
+def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
+    name, members = task.params["predecessor"], Members(task.vault)
+    leaving = members.resolve("predecessor", name) - {own_id}
+    outcomes = [outcome for agent_id in sorted(leaving) if (outcome := _take_from(task, own_id, agent_id))]
+    if not outcomes:
         raise ObjectNotFound(
-            f"{task.params['predecessor']!r} has handed nothing to this agent (agent ID {own_id}). That takes the "
-            "playbook hand_over on the leaving agent's machine, with the certificates of this agent"
+            f"{name!r} has handed nothing to this agent (agent ID {own_id}): "
+            f"{missing_steps.explain_nothing_handed(task.vault, members.names, name, leaving, own_id)}"
         )
-    return results
+    results = [row for rows, dummy in outcomes for row in rows]
+    problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
+    undone = {key_id: problems.get(key_id, "not handed over yet") for dummy, left in outcomes for key_id in left}
+    remedy = (
+        f"{name} must run hand_over again; for a lost agent, the others repeat replace_agent (with another recipient "
+        "if a share was wrong). Then run take_over again"
+    )
+    return handover_result.conclude(task, results, "taken over", undone, remedy)
 
 
-def _find_ids(task: ControllerTask) -> dict[str, set[str]]:
-    """The IDs that records have for the leaving agent; for each, of all who may sign its handover."""
-    name = task.params["predecessor"]
-    ids: dict[str, set[str]] = {}
-    for sound, dummy in handovers.walk_present(task.vault):
-        for agent_id in handovers.ids_of(sound, name):
-            ids.setdefault(agent_id, set()).update(handovers.colleagues_of(sound, agent_id))
-    if not ids:
-        raise AgentUnknown(f"no record in this vault names an agent {name!r}")
-    return ids
+def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[list[dict], set[str]] | None:
+    """The rows, and the IDs of the keys that are left; None if nothing of this predecessor was handed over."""
+    signers, shares, wanted = _find_shares(task, own_id, predecessor_id)
+    taken = handovers.list_taken(handovers.read_takeovers(task.vault, predecessor_id, own_id))
+    handed = (
+        (envelope, {share.place for share in handover.shares})
+        for signer in sorted(signers)
+        for dummy, envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer)
+        if handover.agent_id == predecessor_id
+    )
+    rows: list[dict] = []
+    groups: set[str] = set()  # in other groups the predecessor may have another successor
+    while some := list(islice(handed, _HANDOVERS)):
+        groups.update(place[2] for dummy, places in some for place in places)
+        if waiting := {envelope: places for envelope, places in some if places - taken}:
+            key_ids = {place[0] for places in waiting.values() for place in places - taken}
+            rows += _take_some(task, own_id, predecessor_id, list(waiting), key_ids)
+    taken |= {(row["key_id"], row["record"], row["group"]) for row in rows if row["changed"]}
+    # By share: when another agent's handover is completed meanwhile, the same share is in a later revision.
+    received = {shares.get(place) for place in taken}
+    left = {place[0] for place in wanted if place[2] in groups and shares[place] not in received}
+    return (rows, left) if groups else None
+
+
+def _find_shares(
+    task: ControllerTask, own_id: str, predecessor_id: str
+) -> tuple[set[str], dict[handovers.Place, str], set[handovers.Place]]:
+    """Who may sign the predecessor's handover; the digests of their shares; and which of these this agent needs."""
+    signers: set[str] = set()
+    shares: dict[handovers.Place, str] = {}
+    wanted: set[handovers.Place] = set()
+    for valid, present in handovers.walk_present(task.vault):
+        in_use = dict(handovers.list_groups(present))
+        for place, group in handovers.list_groups(valid):
+            held = {agent.agent_id: agent.share for agent in group.agents}
+            if predecessor_id in held:
+                signers.update(held)
+                shares[place] = held[predecessor_id]
+                if place in in_use and own_id not in held:
+                    wanted.add(place)
+    return signers, shares, wanted
 
 
 def _take_some(

@@ -116,7 +116,7 @@ def read_shares(vault: Vault, usable: dict[str, list[Record]], agent_name: str) 
 
 
 def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dict[str, str]:
-    """The shares of all agents of this name whose shares this credential may read.
+    """The shares of all agents of this name or ID whose shares this credential may read.
 
     The same name may stand for another agent in another group, or for the certificate that this one had before; a vault
     server gives each agent ID its own shares only.
@@ -126,7 +126,7 @@ def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dic
     """
     by_agent: dict[str, list[str]] = {}
     for agent in (agent for revision in revisions for group in revision.groups for agent in group.agents):
-        if agent.name == agent_name:
+        if agent_name in (agent.name, agent.agent_id):
             by_agent.setdefault(agent.agent_id, []).append(paths.share(agent.agent_id, agent.share))
     fetched: dict[str, str] = {}
     refusals: list[VaultForbidden] = []

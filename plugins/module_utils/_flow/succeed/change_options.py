@@ -40,7 +40,8 @@ def read(params: dict) -> tuple[Successor | NewGroup, dict[str, bytes]]:
         raise RecoveryGroupError(f"new_group: {error}") from error
     prover_id = next((agent.agent_id for agent in group.agents if agent.name == params["prover"]), "")
     if not prover_id:
-        raise OptionError("prover: name the agent of new_group whose machine proves the new shares")
+        names = ", ".join(agent.name for agent in group.agents)
+        raise OptionError(f"prover: must be an agent of new_group ({names}), not {params['prover']!r}")
     options = {agent["name"]: agent for agent in params["new_group"]["agents"]}
     layers = {agent.agent_id: read_layer_certificate(options[agent.name]) for agent in group.agents}
     new = make_new_group(group, prover_id, layers[prover_id])

@@ -26,14 +26,18 @@ def run(task: HostTask) -> FlowResult:
     """See the module's docstring.
 
     Relay in: ``{"keys": {key ID: {"records": [base64], "shares": {digest: base64}}}}``; out: ``{"agent_id",
-    "handovers": [base64]}``.
+    "handovers": [base64]}``. The step ``identify`` returns the agent ID alone.
     """
     params = task.params
     successor = read_successor(params["successor"])
     layer_for = read_layer_certificate(params["successor"])
     with keys_of_agent.opened(params) as keys:
         if successor.agent_id == keys.agent_id:
-            raise OptionError("successor: has the encryption key of this agent; name the agent who takes its place")
+            raise OptionError(
+                "successor: has the encryption key of this agent; name the successor, or use your earlier keys"
+            )
+        if task.step == "identify":
+            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
         handed, results = [], []
         for key_id, relayed in task.relay["keys"].items():
             messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}

@@ -98,8 +98,11 @@ def run(task: HostTask) -> FlowResult:
 
     Relay in: ``{"lost_id", "recipient_id", "keys": {key ID: {"records": [base64], "shares": {digest: base64}}},
     "released": {agent ID: [base64]}}``, with the group ID of a new group as ``lost_id``; out: ``{"agent_id"}`` and what
-    ``OutgoingShares.sign`` returns.
+    ``OutgoingShares.sign`` returns. The step ``identify`` returns the agent ID alone.
     """
+    if task.step == "identify":
+        with keys_of_agent.opened(task.params) as keys:
+            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
     relay, lost_id = task.relay, task.relay["lost_id"]
     successor, layers = change_options.read(task.params)
     outgoing = OutgoingShares(lost_id, successor)
@@ -133,7 +136,7 @@ def _read_all(relayed: dict) -> Iterator[tuple[Record, dict[str, bytes]]]:
 
 def _find_places(revision: Record, lost_id: str, work: _Work) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
     """The groups that change, and have this agent and the recipient; with this agent's entry."""
-    for group, own in release.places_of(revision, work.keys):
+    for group, own in release.places_of_keys(revision, work.keys):
         is_concerned = successions.is_concerned(group, lost_id, work.successor)
         if is_concerned and any(agent.agent_id == work.recipient_id for agent in group.agents):
             yield group, own

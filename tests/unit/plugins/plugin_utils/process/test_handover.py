@@ -125,7 +125,7 @@ def test_check_mode_changes_nothing(office):
     assert successor.take_over(office.scene.vault_path, first, check_mode=True)["changed"]
     office.scene.agents[0] = successor
     completed = office.complete(first)
-    assert {row["state"] for row in completed["results"]} == {"missing"} and len(completed["warnings"]) == 1
+    assert {row["state"] for row in completed["results"]} == {"missing"} and completed["failed"]
     successor.take_over(office.scene.vault_path, first)
     assert office.scene.machine("controller").run(
         "handover_completion", True, agent=first.name, recovery_groups=office.scene.groups()
@@ -163,7 +163,7 @@ def test_the_leaving_agent_can_open_nothing_new(office):
 def test_who_is_who(office):
     first, second, _third = office.scene.agents
     handed = first.hand_over(office.scene.vault_path, second)
-    assert not handed["changed"] and len(handed["warnings"]) == 2, "nobody gets two shares"
+    assert not handed["changed"] and handed["failed"], "nobody gets two shares"
     successor = story.make_agent(office.scene.folder / "agents", "agent-4", "EC:P-256")
     with pytest.raises(NotOnOwnMachine):
         first.hand_over(office.scene.vault_path, successor, transport="ssh")
@@ -176,8 +176,8 @@ def test_nobody_hands_over_what_is_anothers(office):
     first, second, third = office.scene.agents
     mallory = story.make_agent(office.scene.folder / "agents", "mallory", "EC:P-256")
     forger = story.Agent(first.name, second.folder)
-    handed = forger.hand_over(office.scene.vault_path, mallory)
-    assert not handed["changed"]
+    with pytest.raises(AgentUnknown):
+        forger.hand_over(office.scene.vault_path, mallory)
     office.scene.agents = [mallory, second, third]
     assert {row["state"] for row in office.complete(first)["results"]} == {"missing"}
     with pytest.raises(QuorumNotReached):
@@ -210,7 +210,7 @@ def test_a_lost_agent_is_replaced_by_a_quorum(office):
     first, second, third = office.scene.agents
     successor = story.make_agent(office.scene.folder / "agents", "agent-4", "EC:P-256")
     alone = second.repair(office.scene.vault_path, first, second, successor)
-    assert not alone["changed"] and len(alone["warnings"]) == 2, "one agent is no quorum"
+    assert not alone["changed"] and alone["failed"], "one agent is no quorum"
     assert third.repair(office.scene.vault_path, first, second, successor)["changed"]
     assert second.repair(office.scene.vault_path, first, second, successor)["changed"]
     assert successor.take_over(office.scene.vault_path, first)["changed"]
@@ -236,7 +236,7 @@ def test_a_lying_recipient_is_found_out(office, monkeypatch):
         patched.setattr(share_repair, "_repair", lie)
         assert second.repair(office.scene.vault_path, first, second, successor)["changed"]
     taken = successor.take_over(office.scene.vault_path, first)
-    assert not taken["changed"] and len(taken["warnings"]) == 2
+    assert not taken["changed"] and taken["failed"]
     office.scene.agents = [successor, second, third]
     assert {row["state"] for row in office.complete(first)["results"]} == {"missing"}
     assert office.recover([second, third])["changed"]
@@ -294,7 +294,7 @@ def test_two_agents_are_followed_in_one_round(office, order):
     office.scene.agents = [fourth, fifth, third]
     for place in order:
         completed = office.complete((first, second)[place])
-        assert {row["state"] for row in completed["results"]} == {"completed"} and not completed["warnings"]
+        assert {row["state"] for row in completed["results"]} == {"completed"} and "failed" not in completed
     assert not any(office.complete(agent)["results"] for agent in (first, second))
     assert [agent.name for agent in office.revisions()[-1].groups[0].agents] == ["agent-4", "agent-5", "agent-3"]
     assert not office.scene.archive(office.live)["changed"]

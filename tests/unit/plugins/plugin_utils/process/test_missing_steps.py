@@ -18,20 +18,23 @@ def _office(tmp_path):
 
 
 def read_remedy(completed):
-    """The last warning, without the names of the keys."""
+    """The message of the failure."""
     assert {row["state"] for row in completed["results"]} == {"missing"}
-    return completed["warnings"][-1].split("of live")[1]
+    assert completed["failed"] and completed["error_class"] == "HandoverIncomplete"
+    return completed["msg"]
 
 
 def test_each_state_of_a_new_group(office):
     old, (berta, carl, dora) = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
     group = office.group([berta, carl, dora], 2)
     looked = office.complete(group, check_mode=True)
-    assert f"No old agent has run reshare for the group with the ID {looked['group_id']}" in read_remedy(looked)
+    assert f"No old agent has run reshare for the group with the ID {looked['group_id']}" in looked["warnings"][0]
+    assert "failed" not in looked and office.complete(group)["failed"]
     for agent in old[:2]:
         agent.reshare(office.path, group, old[2], berta)
     remedy = read_remedy(office.complete(group))
     assert "agent-1, agent-2 released shares to agent-3, and agent-3 must run reshare" in remedy
+    assert office.complete(group, check_mode=True)["failed"]
     old[2].reshare(office.path, group, old[2], berta)
     carl.take_new_share(office.path)
     assert "dora must run take_over, and then berta is to prove them" in read_remedy(office.complete(group))
@@ -39,7 +42,7 @@ def test_each_state_of_a_new_group(office):
     remedy = read_remedy(office.complete(group))
     assert "dora must run take_over" in remedy and "berta" not in remedy
     dora.take_new_share(office.path)
-    assert not office.complete(group)["warnings"]
+    assert "failed" not in office.complete(group)
 
 
 class Departure:
@@ -65,7 +68,7 @@ def test_each_state_of_a_handover(office):
     assert "berta must run take_over with keyops_predecessor=agent-1" in read_remedy(case.complete())
     assert "The successor is berta, whom recovery_groups does not have" in read_remedy(case.complete(stranger))
     case.berta.take_over(office.path, case.leaving)
-    assert not case.complete()["warnings"]
+    assert "failed" not in case.complete()
 
 
 def test_each_state_of_a_replacement(office):
@@ -78,7 +81,7 @@ def test_each_state_of_a_replacement(office):
     helpers[2].repair(office.path, case.leaving, helpers[2], case.berta)
     assert "berta must run take_over" in read_remedy(case.complete())
     case.berta.take_over(office.path, case.leaving)
-    assert not case.complete()["warnings"]
+    assert "failed" not in case.complete()
 
 
 def test_a_successor_whose_statements_were_not_merged(office):
@@ -95,4 +98,4 @@ def test_a_successor_whose_statements_were_not_merged(office):
     assert "berta must run take_over" in remedy and "run merge now" in remedy
     groups = [office.group([case.berta, *case.rest], 3)]
     controller.run("vault_merge", copy=str(copy), recovery_groups=groups)
-    assert not case.complete()["warnings"]
+    assert "failed" not in case.complete()

@@ -71,9 +71,9 @@ def test_a_lying_recipient_is_found_out(office, monkeypatch, lie):
         for agent in old[:3]:
             assert agent.reshare(office.path, group, old[2], new[2])["changed"]
     taken = [agent.take_new_share(office.path) for agent in new]
-    assert lie is tell_one_something_else or any(result.get("warnings") for result in taken)
+    assert lie is tell_one_something_else or any(result.get("failed") for result in taken)
     completed = office.complete(group)
-    assert {row["state"] for row in completed["results"]} == {"missing"} and completed["warnings"]
+    assert {row["state"] for row in completed["results"]} == {"missing"} and completed["failed"]
     assert office.recover(old[2:], "replacement")["changed"]
     office.reshare([*old[:2], old[3]], new, 2)
     assert office.recover(new[1:], "another")["changed"]
