@@ -45,6 +45,7 @@ action_groups:
     - share_protection
     - share_repair
     - agent_proof
+    - archive_status
     - decision_request
     - decision_approval
     - key_hold
@@ -81,6 +82,7 @@ action_groups:
     - share_protection
     - share_repair
     - agent_proof
+    - archive_status
     - decision_request
     - decision_approval
     - key_hold

@@ -28,10 +28,11 @@ _DEPOSIT_STATES = {
 
 
 class Cause(NamedTuple):
-    """Why a key is not recoverable, and the next step."""
+    """Why a key is not recoverable, and the next step; ``leaving`` are the former agents whose handover would do."""
 
     text: str
     remedy: str
+    leaving: tuple[str, ...] = ()
 
 
 def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
@@ -51,7 +52,10 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
             absent.setdefault(reason, []).append(agent.name)
     text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
     reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in absent.items())
-    return Cause(f"{text} ({reasons})", _choose_remedy(route))
+    if route.margin + len(route.former) >= 0:
+        return Cause(f"{text} ({reasons})", f"{explain_handover(route.former)} {_REARCHIVE}", route.former)
+    remedy = "Have the missing agents restore their keys and run the playbook prove. If they cannot, enrol new agents."
+    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE}")
 
 
 def _explain_absence(recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
@@ -62,15 +66,6 @@ def _explain_absence(recorded: RecordedAgent, key: ArchivedKey, roster: Roster) 
     if not agent.can_approve:
         return "lost" if agent.is_lost else "failed proof"
     return "share missing" if paths.share(recorded.agent_id, recorded.share) in key.missing else ""
-
-
-def _choose_remedy(route: Route) -> str:
-    if route.margin + len(route.former) >= 0:
-        return f"{explain_handover(route.former)} {_REARCHIVE}"
-    return (
-        "Have these agents restore their keys and run the playbook prove. If they cannot, enrol new agents. "
-        + _REARCHIVE
-    )
 
 
 def explain_handover(former: Iterable[str]) -> str:

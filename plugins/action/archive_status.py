@@ -1,0 +1,19 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of archive_status."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.archive_status import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.archive_status import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault_info_action import VaultInfoAction
+
+
+class ActionModule(VaultInfoAction):
+    """Report whether archived keys can be recovered today."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    presumes_vault = False

@@ -1,0 +1,102 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report whether archived keys can be recovered today."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: archive_status
+short_description: Report whether archived keys can be recovered today
+version_added: 0.1.0
+description:
+  - Compares every archived key with today's recovery agents, and lists open recovery requests and decisions, holds,
+    freezes, deposits, the last drill and the next steps.
+  - Runs on the controller, contacts no host, and does not change the vault. A vault server requires the duty
+    C(auditor).
+  - The module does not fail when a key is not recoverable; test RV(not_recoverable). The playbook C(status) does.
+options:
+  recovery_groups:
+    description:
+      - The recovery groups of all hosts as they are configured today, in the form that M(keyops.lifecycle.key_archive)
+        takes. Required if the vault has archived keys.
+    type: list
+    elements: dict
+    default: []
+  find:
+    description:
+      - Show the keys with this owner, host, e-mail address, certificate serial number, SHA-1 or SHA-256 thumbprint, or
+        key ID prefix of at least six digits, with their history. The module fails if there is none.
+    type: str
+  dest:
+    description:
+      - File on the controller that gets RV(status) as JSON, with one item in C(keys) for each key, or for each key that
+        matches O(find). Only an earlier status file is replaced.
+    type: path
+extends_documentation_fragment:
+  - keyops.lifecycle.attributes
+  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.vault
+seealso:
+  - module: keyops.lifecycle.fleet_audit
+  - module: keyops.lifecycle.key_archive_info
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Require that all keys of Alice are recoverable
+  keyops.lifecycle.archive_status:
+    vault:
+      path: /srv/keyops/vault.db
+    recovery_groups: "{{ keyops_recovery_groups }}"
+    find: alice@example.com
+  register: archive
+  failed_when: archive is failed or archive.not_recoverable > 0
+"""
+
+RETURN = r"""
+not_recoverable:
+  description: Number of keys that are neither recoverable nor destroyed; with O(find), among those that match.
+  returned: success
+  type: int
+status:
+  description: The summary of the whole vault, in the format C(keyops-status/1) of C(docs/status.md).
+  returned: success
+  type: dict
+results:
+  description: The keys that match O(find), as the items of C(keys) in that format.
+  returned: success
+  type: list
+  elements: dict
+lines:
+  description: The summary, or the keys that match O(find), as text for people. The wording may change.
+  returned: success
+  type: list
+  elements: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.PRESENT_GROUPS,
+    "find": {"type": "str"},
+    "dest": {"type": "path"},
+}
+
+
+def main() -> None:
+    """The action plugin does the work."""
+    controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,209 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What is under way in a vault: open recovery requests and decisions, deposits without a receipt, and the last drill.
+
+Statements are verified before they count. The event log, which says what was completed, is taken as it is: the audit and
+``verify_log`` verify it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
+    approval_statement,
+    decision_statement,
+    request_statement,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Decision
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, event_format
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import Recoverability
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.roster import Agent, Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
+
+#: The events that ``read_activity`` needs.
+ACTIONS = ("recover", "recover_data", "protect", "lift_hold", "deposit")
+_SUBJECT = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
+_DEPOSIT = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
+_DRILL_OWNER = "drill-"
+_PAGE = 200
+
+
+@dataclass(frozen=True)
+class Activity:
+    """The rows are those of the status (docs/status.md).
+
+    Attributes:
+        unreceipted: by group, when its last deposit was written, if there is no receipt for that one.
+        invalid: paths of requests and decisions that do not verify.
+    """
+
+    requests: list[dict]
+    decisions: list[dict]
+    drill: dict | None
+    unreceipted: dict[str, str]
+    invalid: list[str]
+
+
+def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
+    """The events of ``ACTIONS``; with key IDs, all events."""
+    # Members are sorted, so an unsigned event begins with its action. Parsing the others would double the time.
+    beginnings = (b'{"payload":', *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
+    events = []
+    for dummy, content in _walk(vault, "events/"):
+        if key_ids or content.startswith(beginnings):
+            with contextlib.suppress(FormatError):  # the audit reports it
+                events.append(event_format.parse(content))
+    return events
+
+
+def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
+    """Everything that somebody has begun and nobody has completed."""
+    now, done = times.write_time(times.now()), _list_completed(events)
+    requests, decided, drills, invalid = [], [], [], []
+    for path, content in (item for prefix in ("requests/", "decisions/") for item in _walk(vault, prefix)):
+        prefix, name = path.split("/", 1)
+        try:
+            if prefix == "requests":
+                request = request_statement.verify(content, name)
+                if request.key_owner.startswith(_DRILL_OWNER) and name in done:
+                    drills.append(_describe_drill(request, max(done[name].values())))
+                if request.expires > now:
+                    requests += _describe_request(vault, survey, name, request, done.get(name, {}))
+            elif content.startswith(b'{"payload":'):  # the others are pages of targets
+                decision = decision_statement.verify(content, name)
+                if decision.expires > now:
+                    decided += _describe_decision(vault, survey, name, decision, done.get(name, {}))
+        except (FormatError, RecoveryError, ObjectNotFound):
+            invalid.append(path)
+    return Activity(
+        sorted(requests, key=lambda row: row["expires"]),
+        sorted(decided, key=lambda row: row["expires"]),
+        max(drills, key=lambda row: row["completed"], default=None),
+        _find_unreceipted(survey, events),
+        invalid,
+    )
+
+
+def _walk(vault: Vault, prefix: str) -> Iterator[tuple[str, bytes]]:
+    names = vault.list(prefix)
+    for start in range(0, len(names), _PAGE):
+        yield from sorted(vault.read(names[start : start + _PAGE]).items())
+
+
+def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:
+    """By the ID of a request or decision and by key ID, when it was carried out."""
+    done: dict[str, dict[str, str]] = {}
+    for event in events:
+        if event.action in ACTIONS and event.outcome == "success" and (subject := _SUBJECT.search(event.detail)):
+            for key_id in (key_id for key_id, detail in event.keys if detail != "asked for"):
+                done.setdefault(subject[1], {}).setdefault(key_id, event.time)
+    return done
+
+
+def _find_unreceipted(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
+    written = {
+        match[1]: (match[2], event.time)
+        for event in events
+        if event.action == "deposit" and (match := _DEPOSIT.fullmatch(event.detail))
+    }
+    received = {deposit.digest for deposit in survey.deposits}
+    groups = survey.roster.group_names
+    return {group: time for group, (digest, time) in written.items() if digest not in received and group in groups}
+
+
+def _describe_drill(request: RecoveryRequest, completed: str) -> dict:
+    seconds = (times.parse(completed) - times.parse(request.created)).total_seconds()
+    return {"host": request.host, "completed": completed, "seconds": max(int(seconds), 0)}
+
+
+def _list_remaining(survey: Survey, key_ids: Iterable[str], done: Collection[str]) -> list[Recoverability]:
+    known = (survey.keys[key_id] for key_id in key_ids if key_id in survey.keys and key_id not in done)
+    return [found for found in known if not found.key.is_destroyed]
+
+
+def _describe_request(
+    vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, done: Collection[str]
+) -> Iterator[dict]:
+    if not (remaining := _list_remaining(survey, request.key_ids, done)):
+        return
+    envelopes: dict[tuple[str, ...], list[bytes]] = {}
+    for path, content in _walk(vault, f"approvals/{request_id}/"):
+        envelopes.setdefault(tuple(path.split("/")[2:4]), []).append(content)
+
+    def has_approved(key_id: str, agent: RecordedAgent) -> bool:
+        for envelope in envelopes.get((key_id, agent.agent_id), ()):
+            with contextlib.suppress(FormatError, RecoveryError):  # the agent is still awaited
+                approval_statement.verify(envelope, agent.signing_certificate, request_id, key_id, agent.agent_id)
+                return True
+        return False
+
+    votes = _Votes(survey.roster, request.requester_certificate)
+    for found in remaining:
+        votes.count([route.revision for route in found.routes], partial(has_approved, found.key.key_id))
+    about = {"id": request_id, "host": request.host, "key_owner": request.key_owner, "reason": request.reason}
+    is_drill = request.key_owner.startswith(_DRILL_OWNER)
+    yield {**about, "drill": is_drill, "expires": request.expires, "key_count": len(remaining), **votes.describe()}
+
+
+def _describe_decision(
+    vault: Vault, survey: Survey, decision_id: str, decision: Decision, done: Collection[str]
+) -> Iterator[dict]:
+    key_ids = [target.key_id for page in decisions.read_targets(vault, decision) for target in page]
+    remaining = _list_remaining(survey, key_ids, done)
+    remaining = [found for found in remaining if found.key.holds or decision.purpose != "lift_hold"]
+    if not remaining:
+        return
+    present = decisions.read_present(vault, [found.key.key_id for found in remaining])
+    quorum = decisions.read_quorum(vault, decision_id, decision.purpose, present)
+    votes = _Votes(survey.roster, decision.requester_certificate)
+    for revision in (revision for revisions in present.values() for revision in revisions):
+        votes.count([revision], quorum.has_approved)  # a decision needs a quorum for every revision
+    about = {"id": decision_id, "purpose": decision.purpose, "reason": decision.reason, "expires": decision.expires}
+    held = sum(bool(found.key.holds) for found in remaining)
+    yield {**about, "key_count": len(remaining), "held": held, **votes.describe()}
+
+
+class _Votes:
+    """Who has approved one request or decision, and who is awaited. For display: it authorizes nothing."""
+
+    def __init__(self, roster: Roster, requester_certificate: bytes) -> None:
+        self._roster, self._requester = roster, identity.key_id_of_certificate(requester_certificate)
+        self._approved: set[str] = set()
+        self._awaited: set[str] = set()
+        self._needed, self._is_possible = 0, True
+
+    def count(self, revisions: Iterable[Record], has_approved: Callable[[RecordedAgent], bool]) -> None:
+        """Add a key for which any group of these revisions will do; the one that is closest to a quorum is shown."""
+        options = []
+        for group in (group for revision in revisions for group in revision.groups):
+            approved = [agent for agent in group.agents if has_approved(agent)]
+            others = (self._roster.find(agent) for agent in group.agents if agent not in approved)
+            awaited = [agent.name for agent in others if agent and self._may_vote(agent)]
+            needed = max(group.threshold - len(approved), 0)
+            options.append((needed > len(awaited), needed, awaited))
+            self._approved.update(agent.name for agent in approved)
+        is_short, needed, awaited = min(options, key=lambda option: option[:2], default=(True, 0, []))
+        self._needed, self._is_possible = max(self._needed, needed), self._is_possible and not is_short
+        self._awaited.update(awaited if needed else ())
+
+    def _may_vote(self, agent: Agent) -> bool:
+        return agent.can_approve and self._requester not in (agent.agent_id, agent.signer_id)
+
+    def describe(self) -> dict:
+        """Members of a row."""
+        names = {"approved": sorted(self._approved), "awaited": sorted(self._awaited)}
+        return {**names, "needed": self._needed, "possible": self._is_possible}
