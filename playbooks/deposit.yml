@@ -9,6 +9,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
+  vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -32,15 +33,25 @@
       keyops.lifecycle.escrow_deposit:
         vault: "{{ keyops_vault }}"
         group: "{{ keyops_deposit_group }}"
+        recovery_groups: "{{ __keyops_all_groups }}"
         dest: "{{ keyops_deposit_file }}"
         signing_key: "{{ keyops_deposit_key }}"
         signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
+      register: __keyops_written
+      when: keyops_deposit_file is defined
+
+    - name: Say what was written
+      ansible.builtin.debug:
+        msg: >-
+          {{ __keyops_written.dest }} {{ ('would be written' if ansible_check_mode else 'was written') if __keyops_written is changed else 'is up to date' }},
+          with {{ __keyops_written.key_count }} key(s). The agency verifies it with the playbook verify_deposit, and returns a receipt.
       when: keyops_deposit_file is defined
 
     - name: Keep the receipt
       keyops.lifecycle.deposit_receipt:
         vault: "{{ keyops_vault }}"
         receipt: "{{ keyops_deposit_receipt }}"
+        recovery_groups: "{{ __keyops_all_groups }}"
         certificate: "{{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_deposit_receipt_certificate | expanduser] | path_join) }}"
       register: keyops_received
       when: keyops_deposit_receipt is defined
@@ -48,7 +59,7 @@
     - name: Say what the agency does not have yet
       ansible.builtin.debug:
         msg: >-
-          The agency has the deposit of {{ keyops_received.deposited }}, with {{ keyops_received.key_count }} key(s). Archived since:
+          The agency has the deposit of {{ keyops_received.deposited }}, with {{ keyops_received.key_count }} key(s). Archived or changed since:
           {{ keyops_received.results | map(attribute='key_owner') | unique | sort | join(', ') or 'none' }}.
       when: keyops_deposit_receipt is defined
 

@@ -37,6 +37,12 @@ class ActionModule(LifecycleAction):
             return params["gathered"]
         # What modules returned is data. Raw, Ansible neither looks for templates in it nor copies it.
         raw_get = self._variables["hostvars"].raw_get
+        late = [host for host in self._variables.get("ansible_play_batch", ()) if name not in raw_get(host)]
+        if late and self._task.get_play().strategy.endswith(("free", "host_pinned")):
+            raise OptionError(
+                f"gathered_as: {late[0]} has not answered yet, and the play's strategy does not wait for it; set "
+                "'strategy: linear' on the play that audits"
+            )
         return {host: raw_get(host).get(name, {}) for host in self._variables["ansible_play_hosts_all"]}
 
     def _mask(self, options: dict) -> dict:

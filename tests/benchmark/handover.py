@@ -24,21 +24,12 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib")]
 
+import filled_vault
 import goals
 import story
-from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 from killing import fork
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups, seal_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
-
 SMALL, SECONDS, GROWTH = 1000, 300, 100
-_DER = serialization.Encoding.DER
 
 
 def main() -> None:
@@ -61,7 +52,7 @@ def _measure(keys: int) -> dict[str, tuple[float, float]]:
         first, second, third = scene.agents
         fourth, fifth = (story.make_agent(scene.folder / "agents", f"agent-{number}") for number in (4, 5))
         scene.vault_path.parent.mkdir(mode=0o700)
-        _run(lambda: _fill(scene, keys))
+        _run(lambda: filled_vault.fill(scene, keys))
         controller = scene.machine("controller")
 
         def complete(leaving: story.Agent) -> dict:
@@ -108,26 +99,6 @@ def _run(work: Callable[[], object]) -> tuple[float, float]:
     took = time.monotonic() - start
     print(f"  {took:.0f} s, {cpu:.1f} s of CPU, {memory:.0f} MB", file=sys.stderr, flush=True)
     return cpu, memory
-
-
-def _fill(scene: story.Scene, keys: int) -> None:
-    recovery_groups = groups.parse_groups(scene.groups(), 1, times.now())
-    with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, make=True) as vault:
-        for start in range(0, keys, 200):
-            objects, new = {}, []
-            for number in range(start, min(start + 200, keys)):
-                private_key = ec.generate_private_key(ec.SECP256R1())
-                der = private_key.private_bytes(_DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-                public_key = private_key.public_key().public_bytes(
-                    _DER, serialization.PublicFormat.SubjectPublicKeyInfo
-                )
-                content = pkcs8.compose(pkcs8.bind_usage(pkcs8.parse(der), "key_agreement"))
-                facts = KeyFacts(identity.key_id(public_key), "ec-p256", public_key, "key_agreement", "pkcs8")
-                sealed = seal_key.seal(PrivateKey(content, facts), "key_agreement", f"owner {number}", recovery_groups)
-                objects.update(records.objects_of(sealed))
-                new.append(records.record_of(sealed, facts, host=f"host{number}", place="/etc/ssl/private/mail.pem"))
-            vault.create(objects)
-            records.add_many(vault, new)
 
 
 if __name__ == "__main__":

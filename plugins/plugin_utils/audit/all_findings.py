@@ -125,8 +125,6 @@ def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, wanted: Want
         findings += _find_signing(signing, all_keys, vault)
     notes = [weak.note] if weak.note else []
     notes += vault.survey.roster.problems if vault else ()
-    if vault and vault.records and not wanted.recovery_groups:
-        notes.append("whether today's agents can recover the archived keys: no host has keyops_recovery_groups")
     return Judgement(tuple(findings), usages, signing, tuple(notes), public.unproven)
 
 

@@ -238,6 +238,8 @@ def _summarize(
         "accepted": sum(row["accepted"] is not None for row in rows),
         "encryption_keys": len(needed),
         "archived": sum(bool(row["archived"]) for row in needed) if vault else None,
+        "expired_certificates": sum(row["id"] == finding_kinds.CERTIFICATE_EXPIRED.id for row in rows),
+        "expiring_certificates": sum(row["id"] == finding_kinds.CERTIFICATE_EXPIRING.id for row in rows),
         "by_id": dict(sorted(Counter(row["id"] for row in rows if row["accepted"] is None).items())),
     }
 

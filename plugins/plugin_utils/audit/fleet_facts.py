@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.finding_kinds import Kind
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey
 
 
@@ -182,6 +183,7 @@ class VaultSeen:
         alarms: key ID and detail of alarms that are in the log already.
         head: number and digest of the log's last event.
         survey: the recoverability of every key.
+        events: those that the status needs.
         unlayered: by key ID, the recovery group that opens the key without a post-quantum key; None in a vault without
             any post-quantum layer.
     """
@@ -197,6 +199,7 @@ class VaultSeen:
     head: tuple[int, str] = (0, "0" * 64)
     belongs: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     survey: Survey = field(default_factory=Survey)
+    events: tuple[Event, ...] = ()
     unlayered: Mapping[str, str] | None = None
 
 

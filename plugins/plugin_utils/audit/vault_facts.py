@@ -26,9 +26,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds, unproven_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Finding, ReceiptSeen, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import ArchivedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.status import activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 _NAMES, _KEYS = 5000, 500
@@ -66,13 +68,13 @@ def read_vault(
     findings += _find_strangers(vault)
     findings += unproven_groups.find_unproven(vault, sound)
     registered, proven, created = _register(vault, sound)
-    log_findings, alarms, head = _log(
-        vault, [*_list_heads(receipts), *expected_heads], set(known_problems), list(signing_certificates)
-    )
+    log = event_log.verify(vault, [*_list_heads(receipts), *expected_heads], list(signing_certificates))
+    log_findings, alarms = _judge_log(log, set(known_problems))
     return VaultSeen(
         *(sound, frozenset((item.key_id, item.number) for item in incomplete), registered, proven, created, frozen),
-        *((*findings, *log_findings), alarms, (head.number, head.digest)),
+        *((*findings, *log_findings), alarms, (log.head.number, log.head.digest)),
         survey=survey,
+        events=tuple(event for event in log.events if event.action in activity.ACTIONS),
         unlayered=_find_unlayered(vault, sound),
     )
 
@@ -199,10 +201,7 @@ def _list_heads(receipts: Iterable[ReceiptSeen]) -> list[Head]:
     return [Head(number, digest) for number, digest in sorted(heads) if number > 0 and len(digest) == _DIGEST]
 
 
-def _log(
-    vault: Vault, heads: list[Head], known: set[str], certificates: list[bytes]
-) -> tuple[list[Finding], frozenset[tuple[str, str]], Head]:
-    report = event_log.verify(vault, heads, certificates)
+def _judge_log(report: LogReport, known: set[str]) -> tuple[list[Finding], frozenset[tuple[str, str]]]:
     findings = []
     for problem in report.problems:
         kind = finding_kinds.LOG_WENT_BACK if problem.kind == "cut_off" else finding_kinds.LOG_UNSOUND
@@ -216,7 +215,7 @@ def _log(
         if (event.action, event.outcome) == (ACTION, "alarm")
         for key_id, detail in event.keys
     }
-    return findings, frozenset(alarms), report.head
+    return findings, frozenset(alarms)
 
 
 def _make_finding(kind: finding_kinds.Kind, place: str, detail: str, key_id: str = "") -> Finding:

@@ -11,6 +11,7 @@ import os
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.collector import pause_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
@@ -82,4 +83,4 @@ def _write(path: str, status: dict, check_mode: bool) -> None:
     if not is_free:
         raise OptionError(f"dest: {path} exists and is not a status file; name another file")
     if not check_mode:
-        _files.replace_all([_files.NewFile(path, json.dumps(status).encode() + b"\n", 0o600)])
+        _files.replace_all([NewFile(path, json.dumps(status).encode() + b"\n", 0o600)])

@@ -12,6 +12,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
+    VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
@@ -29,6 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import signing_response
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.status import status_data
 
 
 def make_result(task: ControllerTask) -> dict:
@@ -49,7 +52,7 @@ def make_result(task: ControllerTask) -> dict:
         tokens=params["tokens"],
         inventory=task.inventory,
         requesters=params["requesters"],
-        hosts=frozenset(task.hosts),
+        hosts=frozenset([*task.hosts, "localhost"]),
     )
     acceptances = accepted_findings.read_acceptances(params["accepted"], wanted.moment.now.date())
     hosts = gathered_facts.read_hosts(
@@ -63,11 +66,28 @@ def make_result(task: ControllerTask) -> dict:
     if seen and head:
         seen = replace(seen, head=(head.number, head.digest))
     built = audit_outcome.build_outcome(hosts, seen, wanted, judgement, acceptances)
+    status, notes = _read_status(task, seen, wanted.hosts | {host.name for host in hosts}, bool(responses))
     return {
         "changed": bool(responses),
-        "audit": {**built, "responses": responses},
+        "audit": {**built, "responses": responses, "status": status, "notes": [*built["notes"], *notes]},
         "reached": params["fail_at"] != "never" and audit_outcome.is_reached(built, params["fail_at"]),
     }
+
+
+def _read_status(
+    task: ControllerTask, seen: VaultSeen | None, hosts: frozenset[str], has_responded: bool
+) -> tuple[dict | None, list[str]]:
+    """The summary of the playbook ``status``, or a note on why there is none."""
+    groups = task.params["recovery_groups"]
+    if seen is None or not seen.survey.keys:
+        return None, []
+    if not groups:
+        return None, ["whether today's agents can recover the archived keys: no host has keyops_recovery_groups"]
+    try:
+        survey = read_survey(task.vault, groups) if has_responded else seen.survey  # keys may be frozen by now
+        return status_data.read_status(task.vault, survey, seen.events, hosts, task.inventory), []
+    except VaultForbidden:
+        return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]
 
 
 def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:

@@ -47,7 +47,20 @@ def _write_lines(audit: Mapping) -> Iterator[str]:
         yield from _write_gauge(
             "archived_keys", "Encryption keys on the hosts that are archived.", [({}, summary["archived"])]
         )
+    yield from _write_states(audit)
     yield from _write_gauge("time_seconds", "When the audit was.", [({}, times.parse(audit["time"]).timestamp())])
+
+
+def _write_states(audit: Mapping) -> Iterator[str]:
+    """Outcomes of earlier releases have neither of these."""
+    if "expired_certificates" in audit["summary"]:
+        samples = [({"state": state}, audit["summary"][f"{state}_certificates"]) for state in ("expired", "expiring")]
+        yield from _write_gauge(
+            "certificates", "Certificates of declared keys that have expired or soon will.", samples
+        )
+    if audit.get("status"):
+        samples = [({"state": state}, count) for state, count in audit["status"]["counts"].items()]
+        yield from _write_gauge("recoverability", "Archived keys; at_risk is a part of recoverable.", samples)
 
 
 def _write_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:

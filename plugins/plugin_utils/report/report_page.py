@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.report_cha
     draw_charts,
     explain_missing_charts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.status import screen
 
 try:
     import jinja2
@@ -53,6 +54,7 @@ def render_page(audit: Mapping, history: Sequence[Mapping], title: str) -> str:
     return _load_template().render(
         audit=audit,
         title=title,
+        status=screen.list_sections(audit["status"]) if audit.get("status") else [],
         charts=charts,
         chart_width=WIDTH,
         missing=explain_missing_charts(charts, audit),

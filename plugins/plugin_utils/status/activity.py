@@ -4,8 +4,8 @@
 
 """What is under way in a vault: open recovery requests and decisions, deposits without a receipt, and the last drill.
 
-Statements are verified before they count. The event log, which says what was completed, is taken as it is: the audit and
-``verify_log`` verify it.
+Statements are verified before they count. The event log, which says what was completed, is taken as it is: the audit
+and ``verify_log`` verify it.
 """
 
 from __future__ import annotations

@@ -3,9 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 keyops_audit_everywhere: "{{ ansible_play_hosts_all | map('extract', hostvars) }}"
+# Of the whole inventory: the vault also has the keys of hosts that are not audited.
 keyops_audit_groups: >-
-  {{ keyops_audit_everywhere | selectattr('keyops_recovery_groups', 'defined') | map(attribute='keyops_recovery_groups')
-     | flatten(levels=1) | unique }}
+  {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
+      + [keyops_recovery_groups | default([])]) | flatten(levels=1) | unique }}
 # The default of keyops_audit_paths: not every host has all of them. Other paths are reported if they are missing.
 keyops_audit_usual_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
 # The inventory's folder that a folder lies in. Ansible passes over what begins with a dot.

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+---
+# Show whether every archived key can be recovered today (docs/status.md). No host is contacted:
+#   ansible-playbook -i inventory keyops.lifecycle.status
+#   ansible-playbook -i inventory keyops.lifecycle.status -e keyops_find=alice@example.com
+- name: Show the status of the archive
+  hosts: localhost
+  connection: local
+  gather_facts: false
+  vars:
+    __keyops_vaults: >-
+      {{ [keyops_vault] if keyops_vault is defined
+         else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined') | map(attribute='keyops_vault') | unique }}
+  vars_files: [vars/recovery_groups.yml]
+  tasks:
+    - name: Check the inventory
+      keyops.lifecycle.inventory_check:
+        strict: "{{ keyops_strict | default(false) }}"
+
+    - name: Compare the vault with today's agents
+      keyops.lifecycle.archive_status:
+        vault: >-
+          {{ __keyops_vaults[0] if __keyops_vaults | length == 1
+             else undef(hint='The inventory has no keyops_vault, or its hosts have different ones: set one for the group all, or with -e.') }}
+        recovery_groups: "{{ __keyops_all_groups }}"
+        find: "{{ keyops_find | default(omit) }}"
+        dest: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_status_file | expanduser] | path_join if keyops_status_file is defined else omit }}"
+      register: __keyops_status
+
+    - name: Show the status
+      ansible.builtin.debug:
+        msg: "{{ __keyops_status.lines }}"
+
+    - name: Fail if a key is not recoverable
+      ansible.builtin.fail:
+        msg: "{{ __keyops_status.status.stale or __keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today. The status above says why, and what to do next.' }}"
+      when: __keyops_status.not_recoverable > 0 or __keyops_status.status.stale is not none

@@ -1,0 +1,9 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+---
+# Today's recovery groups: those of all hosts, or the controller's own if the inventory has no host with any.
+__keyops_all_groups: >-
+  {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | flatten(levels=1) | unique)
+     or keyops_recovery_groups | default([]) }}
