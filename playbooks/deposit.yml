@@ -67,3 +67,14 @@
       keyops.lifecycle.inventory_check:
       run_once: true
       when: not (keyops_strict | default(false) | bool)
+
+    - name: Fail if the agency cannot use the deposit
+      ansible.builtin.fail:
+        msg: >-
+          Today's escrow agents cannot decrypt {{ __keyops_unusable | length }} key(s) of this deposit, such as
+          {{ __keyops_unusable[0].host }}:{{ __keyops_unusable[0].key }}. Complete the handover in their group if it is still open
+          (docs/agents.md), then write a new deposit and store its receipt.
+      vars:
+        __keyops_unusable: >-
+          {{ (keyops_received if keyops_deposit_receipt is defined else __keyops_written).results | selectattr('state', 'eq', 'unusable') }}
+      when: __keyops_unusable | length > 0

@@ -16,9 +16,10 @@
          else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined') | map(attribute='keyops_vault') | unique }}
   vars_files: [vars/recovery_groups.yml]
   tasks:
-    - name: Check the inventory
+    - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
-        strict: "{{ keyops_strict | default(false) }}"
+        strict: true
+      when: keyops_strict | default(false) | bool
 
     - name: Compare the vault with today's agents
       keyops.lifecycle.archive_status:
@@ -34,7 +35,13 @@
       ansible.builtin.debug:
         msg: "{{ __keyops_status.lines }}"
 
+    - name: Warn of mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+      when: not (keyops_strict | default(false) | bool)
+
     - name: Fail if a key is not recoverable
       ansible.builtin.fail:
-        msg: "{{ __keyops_status.status.stale or __keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today. The status above says why, and what to do next.' }}"
+        msg: >-
+          {{ __keyops_status.status.stale
+             or __keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today. The status above says why, and what to do next.' }}
       when: __keyops_status.not_recoverable > 0 or __keyops_status.status.stale is not none

@@ -10,6 +10,7 @@ integration tests play the same story through Ansible and SSH.
 
 from __future__ import annotations
 
+import functools
 import importlib
 import json
 import subprocess
@@ -49,6 +50,7 @@ _COLLECTION = Path(__file__).parents[2]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 
 
+@functools.cache
 def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Argument spec, host's half and controller's half of a module."""
     flow = "key_rotation" if module == "key_rotation_info" else module

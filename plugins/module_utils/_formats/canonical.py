@@ -98,10 +98,11 @@ def check_fields(value: Any, fields: Mapping[str, type], what: str) -> None:
     """Raise FormatError unless ``value`` is an object with exactly these members and types (``bool`` is no ``int``)."""
     if not isinstance(value, dict):
         raise FormatError(f"{what}: not an object")
-    if set(value) != set(fields):
+    if value.keys() != fields.keys():
         raise FormatError(f"{what}: members differ: {', '.join(sorted(set(value) ^ set(fields)))[:200]}")
     for name, kind in fields.items():
-        if not isinstance(value[name], kind) or (isinstance(value[name], bool) and kind is not bool):
+        item = value[name]
+        if item.__class__ is not kind and (not isinstance(item, kind) or isinstance(item, bool)):
             raise FormatError(f"{what}: {name} has the wrong type")
 
 
@@ -115,9 +116,10 @@ def _check(value: object) -> None:
     if isinstance(value, dict):
         for name, item in value.items():
             # ASCII names only: their order by code unit (RFC 8785) and by code point (Python) is then the same.
-            if not _decode_text(name).isascii():
-                raise FormatError("a member name is not ASCII")
-            _check(item)
+            if not (isinstance(name, str) and name.isascii()):
+                raise FormatError("a member name is not ASCII text")
+            if not isinstance(item, str):
+                _check(item)
     elif isinstance(value, (list, tuple)):
         for item in value:
             _check(item)

@@ -14,6 +14,7 @@ vault or an archiver can write anything. What protects is that a share, a receip
 
 from __future__ import annotations
 
+import functools
 import re
 from dataclasses import dataclass, field
 from typing import Any
@@ -40,6 +41,9 @@ _AGENT = {
 #: What version 2 has beside.
 _TOKEN_FIELDS = {**_FIELDS, "wrapping": str}
 _TOKEN_AGENT = {**_AGENT, "wrapping_certificate": str}
+_HEX = re.compile("[0-9a-f]*")
+#: Every record names the same few agents, so their certificates are decoded once and are in memory once.
+_decode_certificate = functools.lru_cache(maxsize=1024)(canonical.decode)
 _WRAPPINGS = ("aes-kwp", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad")
 
 
@@ -150,7 +154,7 @@ def _load(data: bytes) -> dict:
 
 def check_digest(value: object, digits: int = 64) -> str:
     """Return ``value`` if it is lower-case hex of that length, or raise FormatError."""
-    if not isinstance(value, str) or not re.fullmatch(f"[0-9a-f]{{{digits}}}", value):
+    if not isinstance(value, str) or len(value) != digits or not _HEX.fullmatch(value):
         raise FormatError(f"a value is not {digits} lower-case hexadecimal digits")
     return value
 
@@ -192,11 +196,11 @@ def _parse_agent(value: Any, agent_fields: dict) -> RecordedAgent:
     return RecordedAgent(
         name=value["name"],
         agent_id=value["agent_id"],
-        encryption_certificate=canonical.decode(value["encryption_certificate"]),
-        signing_certificate=canonical.decode(value["signing_certificate"]),
+        encryption_certificate=_decode_certificate(value["encryption_certificate"]),
+        signing_certificate=_decode_certificate(value["signing_certificate"]),
         share_digest=value["share_digest"],
         share=value["share"],
-        wrapping_certificate=canonical.decode(value.get("wrapping_certificate", "")),
+        wrapping_certificate=_decode_certificate(value.get("wrapping_certificate", "")),
     )
 
 

@@ -52,6 +52,23 @@ def read(data: bytes, tolerant: bool) -> Parts:
     Raises:
         FormatError: it is neither.
     """
+    whole, (kind, fields, public_key, lists) = _take_apart(data)
+    try:
+        extensions = _read_extensions(lists())
+    except FormatError:
+        if not tolerant:
+            raise
+        extensions = None
+    return Parts(kind, fields, public_key.whole, extensions, whole.whole)
+
+
+def read_public_key(data: bytes) -> tuple[bytes, bytes]:
+    """``public_key`` and ``der`` of a tolerant ``read``, in half of its time."""
+    whole, parts = _take_apart(data)
+    return parts[2].whole, whole.whole
+
+
+def _take_apart(data: bytes) -> tuple[Element, tuple[str, list[Element], Element, Callable]]:
     # Read as a row of elements: OpenSSL's TRUSTED CERTIFICATE is a certificate and a second element, its settings.
     row = der.read(der.write(der.SEQUENCE, data)).children()
     if not row:
@@ -62,14 +79,7 @@ def read(data: bytes, tolerant: bool) -> Parts:
         raise FormatError("it is neither a certificate nor a certificate request")
     fields = signed.children()
     take_apart = _request_fields if len(fields) < 5 else _read_certificate_fields
-    kind, fields, public_key, lists = take_apart(fields)
-    try:
-        extensions = _read_extensions(lists())
-    except FormatError:
-        if not tolerant:
-            raise
-        extensions = None
-    return Parts(kind, fields, public_key.whole, extensions, whole.whole)
+    return whole, take_apart(fields)
 
 
 def _read_certificate_fields(fields: list[Element]) -> tuple[str, list[Element], Element, Callable]:

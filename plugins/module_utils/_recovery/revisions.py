@@ -52,8 +52,8 @@ def read(content: bytes, key_id: str, number: int | None = None) -> Record:
 def check(revision: Record) -> None:
     """Raise FormatError unless all certificates can be read, belong to the key, and name agents."""
     for der in revision.certificates:
-        parts = certificate_parts.read(der, tolerant=True)
-        if identity.key_id(parts.public_key) != revision.key_id or parts.der != der:
+        public_key, whole = certificate_parts.read_public_key(der)
+        if identity.key_id(public_key) != revision.key_id or whole != der:
             raise FormatError("record: a certificate cannot be read, or belongs to another key")
     for agent in _read_agents(revision):
         _read_key_id(agent.signing_certificate, _SIGNING)

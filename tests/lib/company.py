@@ -1,0 +1,140 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A company with an archive: its inventory, what its people do, and a real recovery to compare the status with."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shutil
+import tempfile
+from pathlib import Path
+
+import story
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    ObjectNotFound,
+    RecoveryError,
+    Refusal,
+)
+
+#: Directory and name of each agent; carl has enrolled twice.
+_AGENTS = ("anna", "ben", "carl", "dora", "emil", "again/carl", "nina", "otto", "pia")
+
+
+def enrol(directory: Path) -> dict[str, story.Agent]:
+    """Agents, some with post-quantum keys, and the key of an officer."""
+    agents = {path: story.make_agent((directory / path).parent, Path(path).name, "EC:P-256") for path in _AGENTS}
+    for name in ("dora", "pia"):
+        agents[name].make_post_quantum_key()
+    story.make_certificate(
+        directory / "officer.key", directory / "officer.pem", "officer", "EC:P-256", "digitalSignature"
+    )
+    return agents
+
+
+class Company:
+    """``members``, ``thresholds`` and ``lost`` are the inventory; agents are named by their keys in ``people``."""
+
+    def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
+        self.directory, self.people = directory, people
+        self.scene = story.Scene(directory)
+        self.path, self.controller = self.scene.vault_path, self.scene.machine("controller")
+        self.members = {"office": ["anna", "ben", "carl"], **({"notary": ["nina", "otto"]} if escrow else {})}
+        self.thresholds = dict.fromkeys(self.members, 2)
+        self.lost: set[str] = set()
+        self.key_ids: dict[str, str] = {}
+        self.deposit_path = directory / "deposit.db"
+        self._officer = people["anna"].folder.parent / "officer"
+
+    def group(self, name: str) -> dict:
+        """One item of ``recovery_groups``."""
+        agents = [self.people[member].option() for member in self.members[name]]
+        lost = [self.people[member].name for member in self.members[name] if member in self.lost]
+        return {"name": name, "threshold": self.thresholds[name], "agents": agents, "lost": lost}
+
+    def groups(self) -> list[dict]:
+        """The option ``recovery_groups``."""
+        return [self.group(name) for name in self.members]
+
+    def list_present(self, *groups: str) -> list[str]:
+        """The agents of the inventory who are not lost."""
+        return [member for name in groups or self.members for member in self.members[name] if member not in self.lost]
+
+    def archive(self, name: str) -> str:
+        """Archive the key of a host, which is generated the first time."""
+        host = self.scene.machine(name)
+        if name not in self.key_ids:
+            self.key_ids[name] = self.scene.generate(host)
+        self.scene.archive(host, key_owner="owner", recovery_groups=self.groups())
+        return self.key_ids[name]
+
+    def replace(self, group: str, leaving: str, successor: str) -> None:
+        """Edit the inventory."""
+        self.members[group] = [successor if member == leaving else member for member in self.members[group]]
+
+    def hand_over(self, group: str, leaving: str, successor: str) -> None:
+        """A whole handover."""
+        self.replace(group, leaving, successor)
+        self.people[leaving].hand_over(self.path, self.people[successor])
+        self.people[successor].take_over(self.path, self.people[leaving])
+        self.complete(agent=self.people[leaving].name)
+
+    def complete(self, **options: str) -> dict:
+        """The last step of a change of agents."""
+        return self.controller.run("handover_completion", recovery_groups=self.groups(), **options)
+
+    def write_deposit(self) -> dict:
+        """Write the notary's deposit."""
+        options = {"group": "notary", "dest": str(self.deposit_path), "signing_key": f"{self._officer}.key"}
+        return self.controller.run("escrow_deposit", recovery_groups=self.groups(), **options)
+
+    def receive_deposit(self) -> dict:
+        """The notary verifies it, and the company stores the receipt."""
+        certificate, receipt = Path(f"{self._officer}.pem").read_text(), str(self.directory / "receipt")
+        story.Machine("notary", self.directory, self.deposit_path).run(
+            "deposit_verification",
+            depositor_certificate=certificate,
+            receipt=receipt,
+            signing_key=f"{self._officer}.key",
+        )
+        return self.controller.run(
+            "deposit_receipt", receipt=receipt, certificate=certificate, recovery_groups=self.groups()
+        )
+
+    def ask_decision(self, purpose: str, key_id: str) -> str:
+        """Returns the decision ID."""
+        signing = {
+            "signing_key": f"{self._officer}.key",
+            "signing_certificate": Path(f"{self._officer}.pem").read_text(),
+        }
+        return self.controller.run("decision_request", purpose=purpose, keys=[key_id], reason="a test", **signing)[
+            "decision_id"
+        ]
+
+    def read_status(self, **options: object) -> dict:
+        """The result of archive_status, and in ``keys`` the rows of its file by key ID."""
+        file = self.directory / "status.json"
+        result = self.controller.run("archive_status", recovery_groups=self.groups(), dest=str(file), **options)
+        return {**result, "keys": {row["key_id"]: row for row in json.loads(file.read_text())["keys"]}}
+
+    def recover(self, vault: Path, name: str, agents: list[str]) -> bool:
+        """Whether a host's key comes back, byte for byte, on a new host from a copy of a vault, if these agents approve."""
+        scene, key_id = story.Scene(Path(tempfile.mkdtemp(dir=self.directory))), self.key_ids[name]
+        scene.vault_path.parent.mkdir(mode=0o700)
+        shutil.copy(vault, scene.vault_path)
+        host = scene.machine("new")
+        for end in ("key", "pem"):
+            shutil.copy(f"{self._officer}.{end}", host.folder / f"requester.{end}")
+        try:
+            request_id = scene.ask(host, [key_id], owner="owner")
+            for member in agents:
+                with contextlib.suppress(RecoveryError):  # they have no share
+                    self.people[member].approve(scene.vault_path, request_id, "owner")
+            scene.recover(host, request_id, key_id)
+        except (RecoveryError, Refusal, ObjectNotFound, FormatError):
+            return False
+        return (host.folder / "mail.key").read_bytes() == (self.directory / name / "mail.key").read_bytes()

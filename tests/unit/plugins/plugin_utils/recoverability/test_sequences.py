@@ -1,0 +1,208 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Whatever people do, in whatever order: the status says "recoverable" exactly when a real recovery by today's agents
+succeeds, the same holds for the deposit, and no held key is destroyed.
+
+``make soak`` runs 500 sequences; KEYOPS_SOAK=200 runs 10,000. With ``-s`` it prints what the sequences reached.
+"""
+
+import contextlib
+import hashlib
+import shutil
+import sqlite3
+import tempfile
+from collections import Counter
+from functools import partial
+from pathlib import Path
+
+import company
+import soak
+from hypothesis import HealthCheck, seed, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    invariant,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+
+HOSTS = st.sampled_from(["mail1", "mail2"])
+CANDIDATES = {"office": ["anna", "ben", "carl", "dora", "emil", "again/carl"], "notary": ["nina", "otto", "pia"]}
+
+
+class Life(RuleBasedStateMachine):
+    def __init__(self, directory, people, reached):
+        super().__init__()
+        self.directory = Path(tempfile.mkdtemp(dir=directory))
+        self.people, self.reached = people, reached
+        self.dropped, self.held = set(), set()
+        self.procedures, self.decisions = [], []
+        self.backup = self.newer = self.received = None
+        self.recovered = {}
+
+    def teardown(self):
+        shutil.rmtree(self.directory)
+
+    def attempt(self, name, step, *arguments, **options):
+        """A step may be refused. Any other exception fails the test."""
+        try:
+            result = step(*arguments, **options)
+        except KeyopsError as error:
+            self.reached[f"{name}: {type(error).__name__}"] += 1
+            return None
+        self.reached[f"{name}: done"] += 1
+        return result
+
+    def copy(self, path):
+        return Path(shutil.copy(path, tempfile.mkdtemp(dir=self.directory)))
+
+    @initialize(escrow=st.booleans())
+    def begin(self, escrow):
+        self.reached["sequences"] += 1
+        self.firm = company.Company(self.directory, self.people, escrow)
+        self.firm.archive("mail1")
+        self.back_up()
+
+    @rule(host=HOSTS)
+    def archive(self, host):
+        if host not in self.dropped:
+            self.attempt("archive", self.firm.archive, host)
+
+    @rule(host=HOSTS)
+    def drop_host(self, host):
+        self.dropped.add(host)
+
+    @rule(data=st.data())
+    def report_lost(self, data):
+        self.firm.lost.add(data.draw(st.sampled_from([m for members in self.firm.members.values() for m in members])))
+
+    @rule(data=st.data())
+    def replace_agent(self, data):
+        firm = self.firm
+        group = data.draw(st.sampled_from(list(firm.members)))
+        leaving = data.draw(st.sampled_from(firm.members[group]))
+        taken = {self.people[member].name for member in firm.members[group] if member != leaving}
+        free = [name for name in CANDIDATES[group] if name != leaving and self.people[name].name not in taken]
+        successor = data.draw(st.sampled_from(free))
+        helpers = [member for member in firm.list_present(group) if member != leaving]
+        old, new = self.people[leaving], self.people[successor]
+        if leaving in firm.lost:
+            steps = [partial(self.act, member, "repair", old, self.people[helpers[-1]], new) for member in helpers]
+        else:
+            steps = [partial(self.act, leaving, "hand_over", new)]
+        steps += [partial(self.act, successor, "take_over", old)]
+        self.procedures.append([*steps, partial(self.attempt, "complete", firm.complete, agent=old.name)])
+        firm.replace(group, leaving, successor)
+
+    @rule(
+        members=st.lists(st.sampled_from(CANDIDATES["office"][:5]), min_size=3, max_size=4, unique=True),
+        threshold=st.integers(2, 3),
+    )
+    def change_group(self, members, threshold):
+        firm, old = self.firm, self.firm.members["office"]
+        firm.members["office"], firm.thresholds["office"] = members, threshold
+        roles = (firm.group("office"), self.people[old[-1]], self.people[members[-1]])
+        steps = [partial(self.act, member, "reshare", *roles) for member in old]
+        steps += [partial(self.act, member, "take_new_share") for member in members]
+        self.procedures.append([*steps, partial(self.attempt, "complete group", firm.complete, group="office")])
+
+    def act(self, member, step, *arguments):
+        if member not in self.firm.lost:
+            self.attempt(step, getattr(self.people[member], step), self.firm.path, *arguments)
+
+    @precondition(lambda self: self.procedures)
+    @rule(data=st.data())
+    def take_handover_steps(self, data):
+        steps = self.procedures[-data.draw(st.integers(1, len(self.procedures)))]
+        order = list(range(len(steps)))
+        for number in data.draw(st.just(order) | st.lists(st.sampled_from(order), min_size=1, max_size=3)):
+            steps[number]()
+            self.status_is_true()
+
+    @precondition(lambda self: "notary" in self.firm.members)
+    @rule(is_received=st.booleans())
+    def deposit(self, is_received):
+        is_written = self.attempt("deposit", self.firm.write_deposit)
+        if is_written and is_received and self.attempt("receipt", self.firm.receive_deposit):
+            self.received = self.copy(self.firm.deposit_path)
+
+    @rule(data=st.data())
+    def hold(self, data):
+        key_id = self.firm.key_ids[data.draw(st.sampled_from(list(self.firm.key_ids)))]
+        if self.attempt("hold", self.firm.controller.run, "key_hold", keys=[key_id], reason="a lawsuit"):
+            self.held.add(key_id)
+
+    @rule(data=st.data(), at_once=st.booleans())
+    def decide_destruction(self, data, at_once):
+        key_id = self.firm.key_ids[data.draw(st.sampled_from(list(self.firm.key_ids)))]
+        if decision_id := self.attempt("ask", self.firm.ask_decision, "destroy", key_id):
+            self.decisions.append(decision_id)
+            for member in self.firm.members["office"]:
+                self.act(member, "decide", decision_id)
+            if at_once:
+                self.destroy()
+
+    @precondition(lambda self: self.decisions)
+    @rule()
+    def destroy(self):
+        for decision_id in self.decisions:
+            self.attempt("destroy", self.firm.controller.run, "key_destruction", decision_id=decision_id)
+
+    @rule()
+    def back_up(self):
+        self.backup = self.copy(self.firm.path), self.received
+
+    @rule()
+    def restore(self):
+        self.newer = self.copy(self.firm.path)
+        shutil.copy(self.backup[0], self.firm.path)
+        self.received = self.backup[1]
+
+    @precondition(lambda self: self.newer)
+    @rule()
+    def merge(self):
+        options = {"copy": str(self.newer), "recovery_groups": self.firm.groups()}
+        self.attempt("merge", self.firm.controller.run, "vault_merge", **options)
+
+    @invariant()
+    def status_is_true(self):
+        rows = self.firm.read_status()["keys"]
+        for host, key_id in self.firm.key_ids.items():
+            row = rows.get(key_id, {"recoverable": False, "obstacle": "not in the vault", "deposits": {}})
+            self.reached[f"key: {row['obstacle'] or 'recoverable'}"] += 1
+            assert row["recoverable"] == self.recover(self.firm.path, host, self.firm.list_present()), row
+            assert not (key_id in self.held and row["obstacle"] in ("destroyed", "damaged")), row
+            if state := row["deposits"].get("notary"):
+                self.reached[f"key in the deposit: {state}"] += 1
+                is_usable = self.recover(self.received, host, self.firm.list_present("notary"))
+                assert (state in ("current", "outdated")) == is_usable, row
+
+    def recover(self, vault, host, agents):
+        """A recovery is repeated unless the agents and all objects but events are the same."""
+        with contextlib.closing(sqlite3.connect(vault)) as connection:
+            objects = connection.execute("SELECT path, content FROM object WHERE path NOT LIKE 'events/%'").fetchall()
+        state = (hashlib.sha256(b"".join(path.encode() + content for path, content in objects)).digest(), host, *agents)
+        if state not in self.recovered:
+            self.reached["real recoveries"] += 1
+            self.recovered[state] = self.firm.recover(vault, host, agents)
+        return self.recovered[state]
+
+
+def test_the_status_is_true_after_every_step(tmp_path):
+    people, reached = company.enrol(tmp_path / "people"), Counter()
+    limits = settings(
+        max_examples=soak.times(40, 500),
+        stateful_step_count=12,
+        deadline=None,
+        database=None,
+        suppress_health_check=list(HealthCheck),
+    )
+    run_state_machine_as_test(seed(soak.SEED)(lambda: Life(tmp_path, people, reached)), settings=limits)
+    print("", *(f"{count:7} {name}" for name, count in sorted(reached.items())), sep="\n")
+    assert reached["key: recoverable"] and reached["key: no_quorum"]
