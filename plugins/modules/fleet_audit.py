@@ -306,6 +306,10 @@ audit:
       description: Numbers, and the C(head) of the event log to be kept for O(expected_heads). V(null) without a vault.
       type: dict
       returned: success
+    status:
+      description: As M(keyops.lifecycle.archive_status) returns it; null without archived keys or recovery groups.
+      type: dict
+      returned: success
     notes:
       description: Checks that could not be made.
       type: list

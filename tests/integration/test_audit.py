@@ -56,6 +56,11 @@ def test_exactly_what_was_planted(world: Planted, first: str) -> None:
         "KL035",
         "KL036",
         "KL037",
+        "KL038",
+        "KL039",
+        "KL040",
+        "KL041",
+        "KL042",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

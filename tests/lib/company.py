@@ -95,6 +95,7 @@ class Company:
     def receive_deposit(self) -> dict:
         """The notary verifies it, and the company stores the receipt."""
         certificate, receipt = Path(f"{self._officer}.pem").read_text(), str(self.directory / "receipt")
+        Path(receipt).unlink(missing_ok=True)
         story.Machine("notary", self.directory, self.deposit_path).run(
             "deposit_verification",
             depositor_certificate=certificate,
@@ -122,7 +123,7 @@ class Company:
         return {**result, "keys": {row["key_id"]: row for row in json.loads(file.read_text())["keys"]}}
 
     def recover(self, vault: Path, name: str, agents: list[str]) -> bool:
-        """Whether a host's key comes back, byte for byte, on a new host from a copy of a vault, if these agents approve."""
+        """Whether these agents bring a host's key back, byte for byte, on a new host from a copy of a vault."""
         scene, key_id = story.Scene(Path(tempfile.mkdtemp(dir=self.directory))), self.key_ids[name]
         scene.vault_path.parent.mkdir(mode=0o700)
         shutil.copy(vault, scene.vault_path)

@@ -78,6 +78,7 @@ class Machine:
         log_signing_key: path of the key that signs events.
         on_reply: called with (step, results, relay) before the reply reaches the controller, to play a bad host.
         store: the tokens of this machine; then each step runs in a process of its own, as on a host.
+        hosts: those of the inventory.
     """
 
     name: str
@@ -88,6 +89,7 @@ class Machine:
     on_reply: object = None
     log_signing_key: str | None = None
     store: tokens.Store | None = None
+    hosts: list[str] = field(default_factory=list)
 
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
         """Run a module as its action does; raises what the user would see as an error.
@@ -130,7 +132,9 @@ class Machine:
             actor = "tester@controller"
             inventory = ("/srv/our fleet/inventory.yml",)
             common = {"log_signing_key": signing_key, "policy": policy, "inventory": inventory, "transport": transport}
-            result = process(ControllerTask(params, vault, check_mode, self.name, actor, call, **common))
+            result = process(
+                ControllerTask(params, vault, check_mode, self.name, actor, call, hosts=self.hosts, **common)
+            )
             return {**result, "warnings": [*warnings, *(result.get("warnings") or [])]}
         except HostFailed as error:
             cause = error.__cause__

@@ -73,7 +73,9 @@ def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
     """Everything that somebody has begun and nobody has completed."""
     now, done = times.write_time(times.now()), _list_completed(events)
-    requests, decided, drills, invalid = [], [], [], []
+    requests: list[dict] = []
+    decided: list[dict] = []
+    drills, invalid = [], []
     for path, content in (item for prefix in ("requests/", "decisions/") for item in _walk(vault, prefix)):
         prefix, name = path.split("/", 1)
         try:

@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, freezes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report import audit_metrics
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.audit.conftest import (
     agent,
     archive,
@@ -346,3 +347,25 @@ def test_a_host_that_sends_rubbish_ends_nothing(audit):
 def test_wrong_options(audit, wrong, error):
     with pytest.raises(error):
         audit({"web1": sound_host()}, **wrong)
+
+
+@pytest.mark.parametrize(
+    ("days", "declared", "kind"),
+    [
+        ((5,), {}, "KL041"),
+        ((20,), {}, "KL042"),
+        ((5, 400), {}, None),
+        ((5, 400), {"certificate": "/etc/5.pem"}, "KL041"),
+        ((5,), None, None),
+    ],
+)
+def test_certificates_of_declared_keys_expire_without_a_policy(audit, days, declared, kind):
+    host, key = made.Host(), made.new_key()
+    host.key("/etc/tls.key", key, usage="authentication")
+    for number in days:
+        host.certificate(f"/etc/{number}.pem", key, days=number)
+    items = [] if declared is None else [{"key": "/etc/tls.key", **declared}]
+    result = audit({"web1": host}, declared={"web1": items})
+    assert list_findings(result) == ([(kind, "web1", "/etc/tls.key")] if kind else [])
+    metrics = audit_metrics.render_metrics(result["audit"])
+    assert f'keyops_audit_certificates{{state="expired"}} {int(kind == "KL041")}' in metrics
