@@ -95,6 +95,12 @@ def is_ours(state_dir: str, source: Source, state: dict) -> bool:
     return known is not None and known.after == state
 
 
+def read_facts(state_dir: str, source: Source) -> dict:
+    """The counts of the run that wrote this source's output; empty if they are unknown."""
+    known = read(state_dir, source, of_any_kind=True)
+    return known.facts if known and known.after else {}
+
+
 def write(state_dir: str, done: Sequence[Done]) -> None:
     """Keep what was done.
 

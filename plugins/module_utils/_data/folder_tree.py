@@ -14,17 +14,17 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     archives,
     encrypted_marks,
     file_kinds,
+    kept_plaintext,
     process_pool,
     streamed_output,
     whole_files,
@@ -32,7 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import Made
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.folder_contents import File, find_root, list_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.folder_contents import File, list_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.folder_outputs import Job, Result, write_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
     FAILED,
     KEPT,
@@ -56,35 +57,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 _ENCRYPTED_NAMES = (".p7m", ".p7")
 #: Behind the name of a file, for the folder with what it holds.
 _INSIDE = {file_kinds.OUTLOOK: ".mails", file_kinds.ARCHIVE: ".files"}
-
-
-@dataclass(frozen=True)
-class Job:
-    """What is decrypted, and what the processes know."""
-
-    src: str
-    dest: str
-    keys: Sequence[Decryptor]
-    check_mode: bool
-    made: Made
-
-    @property
-    def root(self) -> str:
-        """The folder that the paths of the files begin at."""
-        return find_root(self.src)
-
-
-@dataclass(frozen=True)
-class _Result:
-    """What came of a file, and where it belongs; ``kind`` is set of one that is done by itself."""
-
-    file: File
-    item: Item
-    dest: str
-    content: bytes = field(default=b"", repr=False)
-    before: bytes = field(default=b"", repr=False)
-    kind: str = ""
-    changed: bool = False
 
 
 def recover(
@@ -139,15 +111,15 @@ def list_outputs(dest: str, notes: str) -> set[str]:
     return {path for path in paths if made.is_ours(path, streamed_output.read_state_at(path) or {})}
 
 
-def _recover_batch(job: Job, names: set[str], batch: list[File]) -> list[_Result]:
+def _recover_batch(job: Job, names: set[str], batch: list[File]) -> list[Result]:
     results = [_recover_file(job, names, file) for file in batch]
-    return _write(job, results)
+    return write_outputs(job, results)
 
 
-def _recover_file(job: Job, names: set[str], file: File) -> _Result:
+def _recover_file(job: Job, names: set[str], file: File) -> Result:
     src, dest = os.path.join(job.root, file.path), os.path.join(job.dest, file.path)
     if not file.is_regular:
-        return _Result(file, Item(file.path, FAILED, "DataUnsupported", "it is a link or no file, and not copied"), "")
+        return Result(file, Item(file.path, FAILED, "DataUnsupported", "it is a link or no file, and not copied"), "")
     try:
         with streamed_output.opened(src) as opened:
             begin = os.pread(opened, file_kinds.LOOKED_AT, 0)
@@ -156,16 +128,19 @@ def _recover_file(job: Job, names: set[str], file: File) -> _Result:
         if kind == file_kinds.CMS and file.size <= mail_files.LARGEST:
             dest = os.path.join(job.dest, _name_content(file.path, names))
         if kind in (file_kinds.MBOX, *file_kinds.CONTAINERS) or file.size > mail_files.LARGEST:
-            return _Result(file, Item(file.path, KEPT), dest, kind=kind or file_kinds.OTHER)
+            return Result(file, Item(file.path, KEPT), dest, kind=kind or file_kinds.OTHER)
         data = _files.read_file(src, mail_files.LARGEST)
     except KeyopsError as error:
-        return _Result(file, describe_failure(error, file.path), "")
+        return Result(file, describe_failure(error, file.path), "")
     item, content = _decrypt(src, data, kind, job.keys)
-    if content is None and kind == file_kinds.CMS:
-        dest = os.path.join(job.dest, file.path)
-    if content is not None and containers.recognise(data) == containers.OUTLOOK:
-        dest += ".eml"  # it is a mail now
-    return _Result(file, replace(item, name=file.path), dest, data if content is None else content, data)
+    item = replace(item, name=file.path)
+    if containers.recognise(data) == containers.OUTLOOK:
+        dest += ".eml"  # once decrypted, it is a mail
+    if item.status == FAILED and (earlier := kept_plaintext.find_decrypted(job.made.read_origin(dest), item, data)):
+        return Result(file, earlier, dest, is_written=True)
+    if content is None:
+        return Result(file, item, os.path.join(job.dest, file.path), data, data)
+    return Result(file, item, dest, content, data)
 
 
 def _decrypt(src: str, data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, bytes | None]:
@@ -192,82 +167,28 @@ def _name_content(path: str, names: set[str]) -> str:
     return path
 
 
-def _write(job: Job, results: list[_Result]) -> list[_Result]:
-    """Write what is not as it should be."""
-    done: list[_Result] = []
-    new: list[_Result] = []
-    replaced: list[_Result] = []
-    for result in results:
-        if result.kind or not result.dest:
-            done.append(result)
-            continue
-        try:
-            state = streamed_output.read_state_at(result.dest)
-            if state is None:
-                new.append(result)
-            elif streamed_output.holds(result.dest, result.content):
-                job.made.note(result.dest, state)
-                done.append(result)
-            elif streamed_output.holds(result.dest, result.before) or job.made.is_ours(result.dest, state):
-                replaced.append(result)
-            else:
-                raise FileError(f"{result.dest}: it exists and holds something else; move it away")
-        except FileError as error:
-            done.append(_fail(result, error))
-    for group, write in ((new, _files.write_new), (replaced, _files.replace_all)):
-        done += _write_group(job, group, write)
-    order = {result.file.path: number for number, result in enumerate(results)}
-    return [replace(result, content=b"", before=b"") for result in sorted(done, key=lambda one: order[one.file.path])]
-
-
-def _write_group(job: Job, group: list[_Result], write: Callable[[list[_files.NewFile]], object]) -> list[_Result]:
-    if not group or job.check_mode:
-        return [replace(result, changed=True) for result in group]
-    try:
-        for parent in sorted({os.path.dirname(result.dest) for result in group}):
-            _files.make_private_folder(parent)
-        write([_files.NewFile(result.dest, result.content) for result in group])
-        for result in group:
-            _set_time(result)
-            job.made.note(result.dest, streamed_output.read_state_at(result.dest) or {})
-            encrypted = os.path.join(job.dest, result.file.path)  # as an earlier run left it, without the key
-            if encrypted != result.dest and streamed_output.holds(encrypted, result.before):
-                _files.remove(encrypted)
-    except FileError as error:
-        return [_fail(result, error) for result in group]
-    return [replace(result, changed=True) for result in group]
-
-
-def _set_time(result: _Result) -> None:
-    parent, name = os.path.split(result.dest)
-    with _folders.opened(parent) as folder, contextlib.suppress(OSError):
-        os.utime(name, ns=(result.file.mtime, result.file.mtime), dir_fd=folder, follow_symlinks=False)
-
-
-def _fail(result: _Result, error: KeyopsError) -> _Result:
-    return replace(result, item=describe_failure(error, result.file.path), dest="")
-
-
-def _recover_whole(job: Job, result: _Result, tally: Tally, progress: Callable[[int], object]) -> bool:
+def _recover_whole(job: Job, result: Result, tally: Tally, progress: Callable[[int], object]) -> bool:
+    own = FileTally(tally, result.file.path)
     whole = whole_files.WholeFile(
         os.path.join(job.root, result.file.path),
         result.dest,
         result.kind,
         job.keys,
         job.check_mode,
-        lambda _before, after: job.made.note(result.dest, after),
+        lambda _before, after: job.made.note(result.dest, after, {"key_ids": own.key_ids}),
         lambda state: job.made.is_ours(result.dest, state),
+        job.made.read_origin(result.dest),
     )
     tally.read += result.file.size
     try:
-        return whole_files.recover(whole, FileTally(tally, result.file.path), progress)
+        return whole_files.recover(whole, own, progress)
     except KeyopsError as error:
         tally.add(describe_failure(error, result.file.path))
         return False
 
 
 def _recover_container(
-    job: Job, result: _Result, tally: Tally, progress: Callable[[int], object]
+    job: Job, result: Result, tally: Tally, progress: Callable[[int], object]
 ) -> tuple[bool, set[str]]:
     """What a file holds that is many files, below a folder beside it; as ``recover``."""
     name, beside = result.file.path, None if job.check_mode else os.path.dirname(result.dest)

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     compression,
     encrypted_marks,
     file_kinds,
+    kept_plaintext,
     streamed_output,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
@@ -50,6 +51,7 @@ class WholeFile:
         kind: ``file_kinds.MBOX``, ``CMS`` or another.
         keep: gets the states of source and output before the output gets its name.
         is_ours: whether an output of this state was made here.
+        earlier: what is recorded about that output (``kept_plaintext``).
     """
 
     src: str
@@ -59,6 +61,7 @@ class WholeFile:
     check_mode: bool
     keep: Callable[[dict, dict], object]
     is_ours: Callable[[dict], bool]
+    earlier: dict
 
 
 def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> bool:
@@ -83,6 +86,8 @@ def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> 
             return False
         if existing is not None and not job.is_ours(existing):
             raise FileError(f"{job.dest}: it exists and holds something else; name another place, or move it away")
+        if existing is not None:
+            kept_plaintext.require_no_loss(job.dest, job.earlier, tally)
         job.keep(before, output.finish())
         output.name(replacing=existing is not None)
         return True

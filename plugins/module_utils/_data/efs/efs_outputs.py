@@ -57,6 +57,14 @@ class Made:
         known = self._known.get(path)
         return known is not None and known[0] == state
 
+    def read_origin(self, path: str) -> dict:
+        """What ``note`` recorded about an output; empty unless it is as it was left."""
+        state, origin = self._known.get(path, ({}, {}))
+        try:
+            return origin if origin and streamed_output.read_state_at(path) == state else {}
+        except FileError:
+            return {}  # it is no longer a regular file; whoever writes there reports that
+
     def is_right(self, path: str, state: dict) -> bool:
         """Whether it was, and from the image as it is now."""
         return bool(self._image) and self._known.get(path) == (state, self._image)
@@ -75,16 +83,20 @@ class Made:
         """The existing outputs that were made from another state of the image."""
         return filter(self.is_of_another, sorted(self._known))
 
-    def note(self, path: str, state: dict) -> None:
+    def note(self, path: str, state: dict, origin: dict | None = None) -> None:
         """An output gets its name now, or was found to be what comes of the image.
+
+        Args:
+            origin: for a file of a directory, what decrypted it (``kept_plaintext``).
 
         Raises:
             FileError: the disk is full, or fails.
         """
-        if self._descriptor < 0 or self._known.get(path) == (state, self._image):
+        origin = origin or self._image
+        if self._descriptor < 0 or self._known.get(path) == (state, origin):
             return
         # It begins with the line end: one that was cut off is not the beginning of the next.
-        line = b"\n" + canonical.dumps({"format": _FORMAT, "path": path, "output": state, "image": self._image})
+        line = b"\n" + canonical.dumps({"format": _FORMAT, "path": path, "output": state, "image": origin})
         try:
             if os.write(self._descriptor, line) != len(line):
                 raise FileError("the disk is full; free some space and run again")

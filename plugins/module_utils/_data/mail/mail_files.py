@@ -50,6 +50,14 @@ def begins_emlx(data: bytes) -> bool:
     return _EMLX.match(data) is not None
 
 
+def unwrap_emlx(data: bytes) -> bytes:
+    """The message in an .emlx file. Other content, and a truncated file, is returned unchanged."""
+    match = _EMLX.match(data)
+    if match is None or match.end() + int(match[1]) > len(data):
+        return data
+    return data[match.end() : match.end() + int(match[1])]
+
+
 def _recover(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> Mail:
     kind = containers.recognise(data)
     if kind in compression.KINDS and not is_compressed:

@@ -21,6 +21,7 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     encrypted_marks,
+    kept_plaintext,
     process_pool,
     streamed_output,
 )
@@ -165,6 +166,7 @@ def _compare_existing(job: _Job, result: _Result, places: Sequence[str]) -> tupl
                 _set_time(job, result.mail, kept)
             return result.item, True
         if places and not job.earlier.may_be_another(result.mail.base, result.mail.path, places):
+            kept_plaintext.require_no_loss(os.path.join(job.dest, places[0]), {}, result.item)
             streamed_output.require_same(os.path.join(job.dest, places[0]), result.content)
     except FileError as error:
         return _make_failed(result.item, error), False

@@ -53,6 +53,8 @@ def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | No
         data = _files.read_file(source.src, LARGEST)
     except KeyopsError as error:
         return Single(source, describe_failure(error), before)
+    if source.dest.lower().endswith(".eml"):
+        data = mail_files.unwrap_emlx(data)
     item, content = (describe_failure(refusal), None) if refusal else decrypt(data, source.kind, keys)
     return Single(source, item, before, data if content is None else content)
 

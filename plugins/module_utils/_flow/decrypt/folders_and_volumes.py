@@ -9,6 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     earlier_outcomes,
     folder_contents,
+    folder_outputs,
     folder_tree,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_outputs, volume_image
@@ -38,7 +39,7 @@ def _recover_files(job: Job, files: list[folder_contents.File], progress: Progre
     notes = earlier_outcomes.name_made_file(job.state_dir, source)
     made = efs_outputs.Made(notes, {}, job.check_mode)
     try:
-        work = folder_tree.Job(source.src, source.dest, job.keys, job.check_mode, made)
+        work = folder_outputs.Job(source.src, source.dest, job.keys, job.check_mode, made)
         changed, job.files = folder_tree.recover(work, job.tally, progress.bytes_of(0, job.tally), files)
         job.changed |= changed
     finally:

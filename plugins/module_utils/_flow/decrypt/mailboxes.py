@@ -59,5 +59,6 @@ def recover(job: Job, progress: Progress) -> None:
     def is_ours(state: dict) -> bool:
         return earlier_outcomes.is_ours(job.state_dir, source, state)
 
-    whole = WholeFile(source.src, source.dest, source.kind, job.keys, job.check_mode, job.keep, is_ours)
+    earlier = earlier_outcomes.read_facts(job.state_dir, source)
+    whole = WholeFile(source.src, source.dest, source.kind, job.keys, job.check_mode, job.keep, is_ours, earlier)
     job.changed = whole_files.recover(whole, job.tally, progress.bytes_of(size, job.tally))

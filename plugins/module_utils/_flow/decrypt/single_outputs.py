@@ -13,7 +13,7 @@ import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as finished
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import kept_plaintext, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
@@ -23,7 +23,7 @@ def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
     """Whether the output is to be written: it does not exist, or is ours and of what the source was before.
 
     Raises:
-        FileError: there is something else.
+        FileError: there is something else, or plaintext that would be lost.
     """
     state = streamed_output.read_state_at(single.source.dest)
     if state is None:
@@ -33,6 +33,7 @@ def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
     except FileError:
         if not finished.is_ours(state_dir, single.source, state):
             raise
+        kept_plaintext.require_no_loss(single.source.dest, finished.read_facts(state_dir, single.source), single.item)
         return True
     return False
 

@@ -214,15 +214,14 @@ class Work:
         for number, single in singles.items():
             self._done[number] = self._make_single_outcome(number, single, items[number])
         if not self._task.check_mode:
-            earlier_outcomes.write(self._state_dir, [self._done[number] for number in singles])
+            # After an obstacle the earlier output is still there, so the record of it must stay, too.
+            written = [self._done[number] for number in singles if number in fresh or number not in self._obstacles]
+            earlier_outcomes.write(self._state_dir, written)
 
     def _make_single_outcome(self, number: int, single: single_messages.Single, item: Item) -> Done:
         tally = Tally(single.source.src)
         tally.add(item)
-        if tally.obstacles:  # what an earlier run left is still there, and still ours
-            known = earlier_outcomes.read(self._state_dir, single.source)
-            after = known.after if known else None
-        elif single.content is not None and item is single.item and not self._task.check_mode:
+        if single.content is not None and item is single.item and not self._task.check_mode:
             after = streamed_output.read_state_at(single.source.dest)
         else:
             after = None

@@ -1,0 +1,119 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Writes the small files of a directory in batches. It replaces neither somebody else's file nor plaintext."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    kept_plaintext,
+    streamed_output,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import Made
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.folder_contents import File, find_root
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
+    Item,
+    describe_failure,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    KeyopsError,
+)
+
+
+@dataclass(frozen=True)
+class Job:
+    """What is decrypted, and what the processes know."""
+
+    src: str
+    dest: str
+    keys: Sequence[Decryptor]
+    check_mode: bool
+    made: Made
+
+    @property
+    def root(self) -> str:
+        """The folder that the paths of the files begin at."""
+        return find_root(self.src)
+
+
+@dataclass(frozen=True)
+class Result:
+    """What came of a file, and where it belongs; ``kind`` is set of one that is done by itself."""
+
+    file: File
+    item: Item
+    dest: str
+    content: bytes = field(default=b"", repr=False)
+    before: bytes = field(default=b"", repr=False)
+    kind: str = ""
+    changed: bool = False
+    is_written: bool = False
+
+
+def write_outputs(job: Job, results: list[Result]) -> list[Result]:
+    """Write what is not as it should be."""
+    done: list[Result] = []
+    new: list[Result] = []
+    replaced: list[Result] = []
+    for result in results:
+        if result.kind or result.is_written or not result.dest:
+            done.append(result)
+            continue
+        try:
+            state = streamed_output.read_state_at(result.dest)
+            if state is None:
+                new.append(result)
+            elif streamed_output.holds(result.dest, result.content):
+                job.made.note(result.dest, state, kept_plaintext.describe(result.item, result.before))
+                done.append(result)
+            elif streamed_output.holds(result.dest, result.before):
+                replaced.append(result)
+            elif job.made.is_ours(result.dest, state):
+                kept_plaintext.require_no_loss(result.dest, job.made.read_origin(result.dest), result.item)
+                replaced.append(result)
+            else:
+                raise FileError(f"{result.dest}: it exists and holds something else; move it away")
+        except FileError as error:
+            done.append(_fail(result, error))
+    for group, write in ((new, _files.write_new), (replaced, _files.replace_all)):
+        done += _write_group(job, group, write)
+    order = {result.file.path: number for number, result in enumerate(results)}
+    return [replace(result, content=b"", before=b"") for result in sorted(done, key=lambda one: order[one.file.path])]
+
+
+def _write_group(job: Job, group: list[Result], write: Callable[[list[_files.NewFile]], object]) -> list[Result]:
+    if not group or job.check_mode:
+        return [replace(result, changed=True) for result in group]
+    try:
+        for parent in sorted({os.path.dirname(result.dest) for result in group}):
+            _files.make_private_folder(parent)
+        write([_files.NewFile(result.dest, result.content) for result in group])
+        for result in group:
+            _set_time(result)
+            origin = kept_plaintext.describe(result.item, result.before)
+            job.made.note(result.dest, streamed_output.read_state_at(result.dest) or {}, origin)
+            encrypted = os.path.join(job.dest, result.file.path)  # as an earlier run left it, without the key
+            if encrypted != result.dest and streamed_output.holds(encrypted, result.before):
+                _files.remove(encrypted)
+    except FileError as error:
+        return [_fail(result, error) for result in group]
+    return [replace(result, changed=True) for result in group]
+
+
+def _set_time(result: Result) -> None:
+    parent, name = os.path.split(result.dest)
+    with _folders.opened(parent) as folder, contextlib.suppress(OSError):
+        os.utime(name, ns=(result.file.mtime, result.file.mtime), dir_fd=folder, follow_symlinks=False)
+
+
+def _fail(result: Result, error: KeyopsError) -> Result:
+    return replace(result, item=describe_failure(error, result.file.path), dest="")

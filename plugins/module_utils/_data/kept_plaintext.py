@@ -1,0 +1,48 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Plaintext is never replaced by ciphertext.
+
+A result with failures still contains ciphertext. It replaces an earlier output only if each key has decrypted at least
+as many items as it did there. What the keys did counts, not which were offered: a certificate or token may be missing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import DECRYPTED, FAILED, Item, Tally
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+
+
+def require_no_loss(dest: str, earlier: Mapping, new: Tally | Item) -> None:
+    """Raise FileError if replacing an output could lose plaintext.
+
+    Args:
+        earlier: what is recorded about the output. Without ``key_ids``, any of it may be plaintext.
+    """
+    if not (new.counts[FAILED] if isinstance(new, Tally) else new.status == FAILED):
+        return
+    used = new.key_ids if isinstance(new, Tally) else dict.fromkeys(new.key_ids, 1)
+    lacking = [key_id[:16] for key_id, count in earlier.get("key_ids", {}).items() if used.get(key_id, 0) < count]
+    if lacking or "key_ids" not in earlier:
+        named = f" (decrypted with key {', '.join(lacking)})" if lacking else ""
+        raise FileError(
+            f"{dest}: not replaced, because it may contain plaintext that this run cannot decrypt{named}. Give all "
+            "keys in one run, or use another dest"
+        )
+
+
+def describe(item: Item, source: bytes) -> dict:
+    """What to record about the output of one item."""
+    whole = {"source": canonical.hash_bytes(source)} if item.status == DECRYPTED else {}
+    return {"key_ids": dict.fromkeys(item.key_ids, 1), **whole}
+
+
+def find_decrypted(earlier: Mapping, item: Item, source: bytes) -> Item | None:
+    """The item as an earlier run left it, if that run decrypted all of the same content."""
+    if earlier.get("source") != canonical.hash_bytes(source):
+        return None
+    return Item(item.name, DECRYPTED, key_ids=tuple(earlier["key_ids"]), message_id=item.message_id)
