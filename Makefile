@@ -49,9 +49,16 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 $$tests
 
 .PHONY: soak
-soak: setup ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
+soak: setup released-demos ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
 	$(step) "KEYOPS_SEED=$(KEYOPS_SEED)"
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) $(warm) pytest -n 2 --dist loadfile $$(grep -lr '^import soak' tests/integration tests/unit)
+
+.PHONY: released-demos
+released-demos: setup ## Run each release's own demo against this checkout
+	@for archive in tests/released/demos/*.tar.xz; do \
+		folder=$(build)/released/$$(basename $$archive .tar.xz); printf '\n== %s ==\n' $$archive; \
+		rm -rf $$folder; mkdir -p $$folder; tar -xf $$archive -C $$folder --no-same-permissions; $(run) $$folder/demo/run; \
+	done
 
 .PHONY: test
 test: export SHARE_CASES ?= yes

@@ -72,6 +72,7 @@ def test_an_upgrade_keeps_everything(fleet: Fleet) -> None:
     assert opened.stdout == "Encrypted before the upgrade.\n", opened.stderr
 
 
+@pytest.mark.parametrize("fleet", [RELEASED / "a03f6f0.tar.xz"], ids=["before the layer"], indirect=True)
 def test_old_shares_get_their_layer(fleet: Fleet) -> None:
     """However often it is killed; and no key counts as protected before that is true."""
     agents = [story.Agent(f"agent-{number}", fleet.folder / f"agent-{number}") for number in (1, 2, 3)]
