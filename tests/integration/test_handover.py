@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import story
 from break_glass import Terminal
+from changing_office import Office
 from local_play import Controller
 
 
@@ -91,3 +92,18 @@ def test_who_hands_over_must_be_asked(tmp_path: Path) -> None:
     assert play.process.wait(timeout=600) != 0 and "Nothing was handed over" in play.text()
     with pytest.raises(story._errors.ObjectNotFound):
         successor.take_over(scene.vault_path, leaving)
+
+
+def test_a_missing_share_fails_the_playbook_and_the_others_are_handed_over(tmp_path: Path) -> None:
+    office = Office(tmp_path)
+    leaving, successor = office.scene.agents[0], office.enrol("berta", False)
+    with office.open() as vault:
+        vault.destroy(office.list_plain(leaving)[:1])
+    (tmp_path / "berta.yml").write_text(json.dumps(successor.option()))
+    variables = {
+        **{"keyops_agent": leaving.name, "keyops_agent_dir": str(leaving.folder), "keyops_agent_passphrase": ""},
+        **{"keyops_successor_file": str(tmp_path / "berta.yml"), "keyops_hand_over_without_asking": True},
+    }
+    play = Controller(tmp_path).start_playbook(office.host, "hand_over", variables)
+    assert play.process.wait(timeout=600) != 0 and "HandoverIncomplete" in play.text()
+    assert [row["changed"] for row in successor.take_over(office.scene.vault_path, leaving)["results"]] == [True]
