@@ -34,6 +34,12 @@
         name: keyops.lifecycle.agent
         public: true
 
+    - name: List the certificates
+      ansible.builtin.debug:
+        msg: >-
+          {% for row in keyops_agent_certified.results %}{{ row.path | basename }}:
+          {{ 'kept' if not row.changed else 'would be issued' if ansible_check_mode else 'issued' }}{{ '.' if loop.last else '; ' }}{% endfor %}
+
     - name: Say what to hand over
       ansible.builtin.debug:
         msg: >-

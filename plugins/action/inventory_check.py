@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.ansible_internals import evaluate, variables_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.lifecycle_action import LifecycleAction
@@ -24,10 +25,12 @@ class ActionModule(LifecycleAction):
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
         names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
-        return run(task, [self._read_host(name, variables) for name, variables in variables_of(names, self._variables)])
+        of_play = self._task.get_play().vars.keys() - variable_names.list_of_playbooks()
+        hosts = variables_of(names, self._variables)
+        return run(task, [self._read_host(name, variables, own | of_play) for name, variables, own in hosts])
 
-    def _read_host(self, name: str, variables: dict) -> Host:
-        return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable))
+    def _read_host(self, name: str, variables: dict, given: set[str]) -> Host:
+        return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable), given)
 
     def _explain(self, failure: dict) -> dict:
         """The message names the mistyped variables already."""

@@ -74,13 +74,14 @@ def _read_text(warning: Any) -> str:
     return str(event.msg if event else warning)
 
 
-def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator[tuple[str, dict]]:
-    """Each host with its variables as they were written; what is set for play, role or task counts for all of them."""
+def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator[tuple[str, dict, set[str]]]:
+    """Each host, its variables as written, and the names of those that do not come from play, role or task."""
     hostvars = task_vars["hostvars"]
     own = hostvars.raw_get(task_vars["inventory_hostname"])
     shared = {name: value for name, value in task_vars.items() if name not in own}
     for host in hosts:
-        yield host, {**shared, **hostvars.raw_get(host)}
+        written = hostvars.raw_get(host)
+        yield host, {**shared, **written}, set(written)
 
 
 def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import difflib
 import functools
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 PREFIX = "keyops_"
@@ -24,11 +24,18 @@ _NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
 _OPTION = re.compile(rf"^      ({PREFIX}\w+):", re.MULTILINE)
 #: What a playbook makes itself: its ``vars``, those that it shares with others, and what it registers.
 _MADE = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
+#: The arguments of a task that sets facts or statistics. Later plays and jobs see these as if a user had set them.
+_FACTS = re.compile(r"^( +)ansible\.builtin\.set_(?:fact|stats):.*\n((?:\1 .*\n)+)", re.MULTILINE)
 
 
-def find_unknown(variables: Mapping[str, object]) -> list[str]:
-    """The names with the prefix that no role or playbook of the collection knows, but for registered results."""
-    names = {name for name in variables if name.startswith(PREFIX)} - _list_all()
+def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
+    """The names with the prefix that the collection does not know, except registered results.
+
+    Args:
+        given: those that the user has set; among them, internal names count as unknown.
+    """
+    names = {name for name in variables if name.startswith(PREFIX)}
+    names = (names - _list_all()) | (names.intersection(given) - list_settable() - _list_facts())
     return sorted(name for name in names if not _is_registered(variables[name]))
 
 
@@ -64,11 +71,24 @@ def list_settable() -> frozenset[str]:
 
 
 @functools.cache
+def list_of_playbooks() -> frozenset[str]:
+    """The names that the collection's own plays set."""
+    return frozenset(name for text in _read_texts("playbooks/*.yml") for name in _MADE.findall(text))
+
+
+@functools.cache
+def _list_facts() -> frozenset[str]:
+    texts = (*_read_texts("roles/*/*/*.yml"), *_read_texts("playbooks/**/*.yml"))
+    blocks = (block for text in texts if ".set_" in text for dummy, block in _FACTS.findall(text))
+    return frozenset(name for block in blocks for name in _MADE.findall(block))
+
+
+@functools.cache
 def _list_all() -> frozenset[str]:
     texts = (*_read_texts("roles/*/*/*.yml"), *_read_texts("playbooks/**/*.yml"))
     return frozenset(name for text in texts for name in _NAME.findall(text))
 
 
-def _read_texts(pattern: str) -> Iterator[str]:
-    for path in _COLLECTION.glob(pattern):
-        yield path.read_text(encoding="utf-8")
+@functools.cache
+def _read_texts(pattern: str) -> tuple[str, ...]:
+    return tuple(path.read_text(encoding="utf-8") for path in _COLLECTION.glob(pattern))

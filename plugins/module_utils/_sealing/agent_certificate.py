@@ -12,7 +12,7 @@ the key is gone. A private key that was pasted along is refused without being sh
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -80,6 +80,17 @@ def read_certificates(texts: Iterable[pem.Text], option: str) -> list[bytes]:
         except (FormatError, ValueError, TypeError, x509.InvalidVersion) as error:
             raise OptionError(f"{option}[{number}]: holds no certificate that can be read; {error}") from error
     return certificates
+
+
+def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetime.datetime) -> None:
+    """Raise OptionError, naming every path, if an agent's own certificates have expired."""
+    expiry = {path: read_moment(certificate, "not_valid_after") for path, certificate in certificates.items()}
+    if expired := [f"{path} expired on {moment:%Y-%m-%d}" for path, moment in expiry.items() if now > moment]:
+        raise OptionError(
+            f"{'; '.join(expired)}. No key can be archived to this agent. Keep the keys, move the expired certificates "
+            "away (or replace them with new ones from your CA), run enrol again, and send the new agent.yml to the "
+            "administrators"
+        )
 
 
 def check_encrypts(certificate: bytes, option: str) -> None:

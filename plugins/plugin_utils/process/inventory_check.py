@@ -4,7 +4,7 @@
 
 """Finds mistakes in the variables of a play's hosts, which Ansible itself passes over in silence:
 
-- a name with this collection's prefix that the collection does not know;
+- a name with this collection's prefix that the collection does not know, or uses only internally;
 - an encryption key that nobody archives, without ``archive: false`` beside it;
 - an owner's name that YAML took for a number, which is a warning only.
 
@@ -13,7 +13,7 @@ Only what says whether a key is archived is evaluated; no value is shown.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
@@ -33,11 +33,13 @@ class Host:
     Attributes:
         variables: as they were written.
         evaluated: the value of one of them in this host's context, or None.
+        given: names of those from the inventory, the command line and the user's play.
     """
 
     name: str
     variables: Mapping[str, Any]
     evaluated: Callable[[str], Any]
+    given: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -84,7 +86,7 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
     unarchived: dict[str, list[str]] = {}
     unquoted: dict[str, list[str]] = {}
     for host in hosts:
-        for name in variable_names.find_unknown(host.variables):
+        for name in variable_names.find_unknown(host.variables, host.given):
             unknown.setdefault(name, []).append(host.name)
         for key in _find_unarchived(host):
             unarchived.setdefault(key, []).append(host.name)

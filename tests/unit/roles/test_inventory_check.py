@@ -64,3 +64,20 @@ def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: 
     text = " ".join((done.stdout + done.stderr).split())
     assert "did you mean keyops_keys?" in text
     assert (done.returncode == 0, (tmp_path / "login.key").exists()) == (not strict, not strict), text
+
+
+def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> None:
+    (tmp_path / "policy.yml").write_text("# nothing yet\n")
+    key = {"key": f"{tmp_path}/a.key", "usage": "signature", "algorithm": "ec-p256"}
+    policy = "{{ lookup('file', 'policy.yml') | from_yaml }}"
+    tasks = [
+        {"set_fact": {"keyops_delivered_keys": []}},  # as the role deliver leaves it
+        {CHECK: {"strict": True}},
+        {"keyops.lifecycle.private_key": {"keys": [key], "policy": policy, "state_dir": f"{tmp_path}/state"}},
+    ]
+    play = {"hosts": "localhost", "gather_facts": False, "ignore_errors": True, "vars": {"keyops_successors": []}}
+    (tmp_path / "play.json").write_text(json.dumps([{**play, "tasks": tasks}]))
+    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", "keyops_issuers=ca"]
+    text = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=300).stdout
+    assert set(re.findall(r"(keyops_\w+) \(localhost\)", text)) == {"keyops_issuers", "keyops_successors"}
+    assert "InventoryMistake" in text and "PolicyError" in text and not (tmp_path / "a.key").exists()

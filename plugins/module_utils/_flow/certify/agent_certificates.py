@@ -5,6 +5,7 @@
 """A recovery agent's certificates: the signing one signed with its own key, the other ones with that as well.
 
 An existing certificate is kept, whoever issued it: a team with its own CA puts its certificates in place of these.
+An expired one is an error.
 Every request must verify, the first one must belong to the signing key, and no two may be for one key. A signing key
 on a token (a smart card) signs there. With the options ``encryption_key`` and ``wrapping_key``, these keys are tried
 before anything is written (agent_trial.py): what only decrypts has not signed its request, and this is its proof.
@@ -34,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     reference,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
 
 try:
@@ -54,6 +56,12 @@ def run(task: HostTask) -> FlowResult:
     names = [f"{purpose}_certificate" for purpose in _choose_purposes(params)]
     missing = [name for name in names if _files.read_existing(params[name], KEY_FILE_LIMIT) is None]
     _check_kept(params, missing)
+    kept = {
+        params[name]: _load_certificate(_files.read_file(params[name], KEY_FILE_LIMIT), name)
+        for name in names
+        if name not in missing
+    }
+    agent_certificate.require_unexpired(kept, times.now())
     tried = [name for name in _TRIALS if params.get(name) is not None]
     if (missing or tried) and not _to_come(task):
         with personal_keys.opened(params, [*(["signing_key"] if missing else []), *tried]) as keys:

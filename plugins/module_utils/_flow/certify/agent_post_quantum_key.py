@@ -52,7 +52,7 @@ def run(task: HostTask) -> FlowResult:
     certificate = _files.read_existing(params["certificate"], KEY_FILE_LIMIT)
     made = [path for path, file in ((params["key"], existing), (params["certificate"], certificate)) if file is None]
     rows = [{"path": params[name], "changed": params[name] in made} for name in ("key", "certificate")]
-    rows[1]["certificate"] = _as_pem(certificate.content) if certificate else None
+    rows[1]["certificate"] = _read_kept(params["certificate"], certificate.content) if certificate else None
     if certificate and not existing:
         raise OptionError(
             f"certificate: {params['certificate']} exists without its key, {params['key']}. Put the key back. If it is "
@@ -78,22 +78,15 @@ def run(task: HostTask) -> FlowResult:
         _files.write_new(new)
         if not certificate:
             rows[1]["certificate"] = new[-1].content.decode("ascii")
-    return FlowResult(bool(made), rows, warnings=_find_end(certificate.content) if certificate else [])
+    return FlowResult(bool(made), rows)
 
 
-def _as_pem(content: bytes) -> str:
-    """The certificate alone: the file of a team's own authority may hold more."""
+def _read_kept(path: str, content: bytes) -> str:
+    """PEM of the certificate alone, since a CA's file may hold more; raises OptionError if it has expired."""
     encoded = agent_certificate.read_certificate(content, "certificate", None, loads_key=False)
-    return x509.load_der_x509_certificate(encoded).public_bytes(serialization.Encoding.PEM).decode("ascii")
-
-
-def _find_end(certificate: bytes) -> list[str]:
-    """A warning about a certificate that has expired: nothing is archived to its agent any more."""
-    try:
-        agent_certificate.read_certificate(certificate, "certificate", times.now(), loads_key=False)
-    except OptionError as error:
-        return [f"{error}. For a new one, move the old one away, and run this again"]
-    return []
+    certificate = x509.load_der_x509_certificate(encoded)
+    agent_certificate.require_unexpired({path: certificate}, times.now())
+    return certificate.public_bytes(serialization.Encoding.PEM).decode("ascii")
 
 
 def _read_key(content: bytes, params: dict) -> Any:

@@ -6,10 +6,13 @@
 
 from __future__ import annotations
 
+import datetime
+
 import pytest
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
 
@@ -110,3 +113,14 @@ def test_what_was_handed_over_counts(scene, tmp_path):
     assert protect(scene)["unprotected"] == 0
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True) as vault:
         assert len(vault.list("layered/")) == 12
+
+
+def test_an_expired_post_quantum_certificate_fails_the_enrolment(tmp_path, monkeypatch):
+    agent = story.make_agent(tmp_path, "anna", "EC:P-256")
+    agent.make_post_quantum_key(days=1)
+    later = times.now() + datetime.timedelta(days=2)
+    monkeypatch.setattr(times, "now", lambda: later)
+    with pytest.raises(OptionError):
+        agent.make_post_quantum_key()
+    (agent.folder / "post-quantum.pem").unlink()
+    assert [row["changed"] for row in agent.make_post_quantum_key()["results"]] == [False, True]

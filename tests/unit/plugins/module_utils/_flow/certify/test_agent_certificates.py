@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 import subprocess
 from pathlib import Path
 
@@ -164,3 +165,16 @@ def test_a_wrapping_certificate_is_made_where_it_is_asked_for(tmp_path: Path) ->
     }
     with pytest.raises(OptionError, match="another task"):
         run(other)
+
+
+def test_expired_certificates_fail_until_they_are_moved_away(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    params = agent(tmp_path)
+    run(params)
+    later = agent_certificates.times.now() + datetime.timedelta(days=31)
+    monkeypatch.setattr(agent_certificates.times, "now", lambda: later)
+    for name in ("signing.pem", "encryption.pem"):
+        for check_mode in (True, False):
+            with pytest.raises(OptionError, match=name):
+                run(params, check_mode)
+        (tmp_path / name).unlink()
+    assert run(params).changed and not run(params).changed
