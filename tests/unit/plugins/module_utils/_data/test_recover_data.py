@@ -571,7 +571,7 @@ def test_the_report_takes_no_place_of_another_file(scene: Scene, tmp_path: Path)
     assert scene.run((src, dest), report=str(report)).changed
     src.write_bytes(scene.mails["stranger"])  # another item: the report changes
     assert scene.run((src, dest), report=str(report)).changed
-    assert json.loads(report.read_text())["reason"] == "NoKeyForData"
+    assert json.loads(report.read_text())["reason"] == "FileError", "the earlier plaintext stays"
     assert not scene.run((src, dest), report=str(report), check=True).changed
 
 
@@ -595,7 +595,7 @@ def test_a_report_of_a_killed_run_is_ours(
             with pytest.raises(Killed):
                 scene.run((src, dest), report=str(report))
         assert scene.run((src, dest), report=str(report)).changed
-    assert json.loads(report.read_text())["reason"] == "NoKeyForData"
+    assert json.loads(report.read_text())["reason"] == "FileError", "the earlier plaintext stays"
 
 
 def test_where_mails_begin(tmp_path: Path) -> None:
