@@ -26,6 +26,8 @@ _OPTION = re.compile(rf"^      ({PREFIX}\w+):", re.MULTILINE)
 _MADE = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
 #: The arguments of a task that sets facts or statistics. Later plays and jobs see these as if a user had set them.
 _FACTS = re.compile(r"^( +)ansible\.builtin\.set_(?:fact|stats):.*\n((?:\1 .*\n)+)", re.MULTILINE)
+#: Registered results that a play may also supply: the role testing approves the request that this names.
+_INPUTS = {"keyops_request"}
 
 
 def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
@@ -35,7 +37,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
         given: those that the user has set; among them, internal names count as unknown.
     """
     names = {name for name in variables if name.startswith(PREFIX)}
-    names = (names - _list_all()) | (names.intersection(given) - list_settable() - _list_facts())
+    names = (names - _list_all()) | (names.intersection(given) - list_settable() - _list_facts() - _INPUTS)
     return sorted(name for name in names if not _is_registered(variables[name]))
 
 

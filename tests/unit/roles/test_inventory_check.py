@@ -72,6 +72,7 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
     policy = "{{ lookup('file', 'policy.yml') | from_yaml }}"
     tasks = [
         {"set_fact": {"keyops_delivered_keys": []}},  # as the role deliver leaves it
+        {"set_fact": {"keyops_request": {"request_id": "0"}}},  # for the role testing
         {CHECK: {"strict": True}},
         {"keyops.lifecycle.private_key": {"keys": [key], "policy": policy, "state_dir": f"{tmp_path}/state"}},
     ]
