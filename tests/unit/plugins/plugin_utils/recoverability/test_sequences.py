@@ -9,6 +9,7 @@ succeeds, the same holds for the deposit, and no held key is destroyed.
 """
 
 import contextlib
+import copy
 import hashlib
 import shutil
 import sqlite3
@@ -36,18 +37,37 @@ HOSTS = st.sampled_from(["mail1", "mail2"])
 CANDIDATES = {"office": ["anna", "ben", "carl", "dora", "emil", "again/carl"], "notary": ["nina", "otto", "pia"]}
 
 
+class Run:
+    """What all sequences share: the people, the two states that they start from, and the recoveries tried so far."""
+
+    def __init__(self, directory):
+        self.directory, self.people = directory / "company", company.enrol(directory / "people")
+        self.reached, self.recovered, self._starts = Counter(), {}, {}
+
+    def start(self, escrow):
+        """A company with one archived key and, with escrow, a deposit."""
+        shutil.rmtree(self.directory, ignore_errors=True)
+        kept = self.directory.with_name(f"start-{escrow}")
+        if escrow in self._starts:
+            shutil.copytree(kept, self.directory)
+        else:
+            self.directory.mkdir(mode=0o700)
+            self._starts[escrow] = firm = company.Company(self.directory, self.people, escrow)
+            firm.archive("mail1")
+            if escrow:
+                firm.write_deposit()
+                firm.receive_deposit()
+            shutil.copytree(self.directory, kept)
+        return copy.deepcopy(self._starts[escrow])
+
+
 class Life(RuleBasedStateMachine):
-    def __init__(self, directory, people, reached):
+    def __init__(self, run):
         super().__init__()
-        self.directory = Path(tempfile.mkdtemp(dir=directory))
-        self.people, self.reached = people, reached
+        self.run, self.people, self.reached = run, run.people, run.reached
         self.dropped, self.held = set(), set()
         self.procedures, self.decisions = [], []
         self.backup = self.newer = self.received = None
-        self.recovered = {}
-
-    def teardown(self):
-        shutil.rmtree(self.directory)
 
     def attempt(self, name, step, *arguments, **options):
         """A step may be refused. Any other exception fails the test."""
@@ -60,15 +80,13 @@ class Life(RuleBasedStateMachine):
         return result
 
     def copy(self, path):
-        return Path(shutil.copy(path, tempfile.mkdtemp(dir=self.directory)))
+        return Path(shutil.copy(path, tempfile.mkdtemp(dir=self.run.directory)))
 
     @initialize(escrow=st.booleans())
     def begin(self, escrow):
         self.reached["sequences"] += 1
-        self.firm = company.Company(self.directory, self.people, escrow)
-        self.firm.archive("mail1")
-        if escrow:
-            self.deposit(is_received=True)
+        self.firm = self.run.start(escrow)
+        self.received = self.copy(self.firm.deposit_path) if escrow else None
         self.back_up()
 
     @rule(host=HOSTS)
@@ -79,6 +97,7 @@ class Life(RuleBasedStateMachine):
     @rule(host=HOSTS)
     def drop_host(self, host):
         self.dropped.add(host)
+        self.firm.controller.hosts = sorted({"mail1", "mail2"} - self.dropped)
 
     @rule(data=st.data())
     def report_lost(self, data):
@@ -197,14 +216,16 @@ class Life(RuleBasedStateMachine):
         with contextlib.closing(sqlite3.connect(vault)) as connection:
             objects = connection.execute("SELECT path, content FROM object WHERE path NOT LIKE 'events/%'").fetchall()
         state = (hashlib.sha256(b"".join(path.encode() + content for path, content in objects)).digest(), host, *agents)
-        if state not in self.recovered:
+        if state not in self.run.recovered:
             self.reached["real recoveries"] += 1
-            self.recovered[state] = self.firm.recover(vault, host, agents)
-        return self.recovered[state]
+            self.run.recovered[state] = self.firm.recover(vault, host, agents)
+        return self.run.recovered[state]
 
 
-def test_the_status_is_true_after_every_step(tmp_path):
-    people, reached = company.enrol(tmp_path / "people"), Counter()
+def test_the_status_is_true_after_every_step(tmp_path, monkeypatch):
+    run = Run(tmp_path)
+    reached = run.reached
+    monkeypatch.setenv("XDG_STATE_HOME", str(run.directory / "state"))  # each sequence has a new controller
     limits = settings(
         max_examples=soak.times(40, 500),
         stateful_step_count=10,
@@ -212,7 +233,7 @@ def test_the_status_is_true_after_every_step(tmp_path):
         database=None,
         suppress_health_check=list(HealthCheck),
     )
-    run_state_machine_as_test(seed(soak.SEED)(lambda: Life(tmp_path, people, reached)), settings=limits)
+    run_state_machine_as_test(seed(soak.SEED)(lambda: Life(run)), settings=limits)
     print("", *(f"{count:7} {name}" for name, count in sorted(reached.items())), sep="\n")
     if soak.FACTOR > 1:  # a short run may miss one of them
         assert all(reached[f"key: {state}"] for state in ("recoverable", "no_quorum", "destroyed"))
