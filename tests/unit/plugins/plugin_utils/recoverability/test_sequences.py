@@ -192,11 +192,20 @@ class Life(RuleBasedStateMachine):
         shutil.copy(self.backup[0], self.firm.path)
         self.received = self.backup[1]
 
-    @precondition(lambda self: self.newer)
     @rule()
     def merge(self):
-        options = {"copy": str(self.newer), "recovery_groups": self.firm.groups()}
+        options = {"copy": str(self.newer or self.backup[0]), "recovery_groups": self.firm.groups()}
         self.attempt("merge", self.firm.controller.run, "vault_merge", **options)
+
+    @rule(data=st.data())
+    def destroy_around_a_restore(self, data):
+        """Single rules seldom bring all of these together."""
+        decide, hold = partial(self.decide_destruction, data, at_once=False), partial(self.hold, data)
+        steps = [decide, self.back_up, hold, self.restore, self.destroy, self.merge]
+        for number in data.draw(st.permutations(range(len(steps)))):
+            steps[number]()
+            self.status_is_true()
+        self.destroy()
 
     @invariant()
     def status_is_true(self):
