@@ -1,5 +1,5 @@
 ---
 bugfixes:
   - agent_certificates, agent_post_quantum_key - an expired certificate fails the task, and so the playbook ``enrol``, with the steps to renew it.
-  - policy - an empty policy file (``null``) is an error instead of no policy. For no policy, omit the option or set it to ``{}``.
+  - policy - an empty policy file is an error instead of no policy.
   - inventory_check - internal variable names such as ``keyops_issuers`` are reported when the inventory, a play or the command line sets them.

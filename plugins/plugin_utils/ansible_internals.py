@@ -12,6 +12,7 @@
 - ``_is_pipelining_enabled`` decides whether the module goes through a pipe or lies in a file on the host.
 - ``hostvars.raw_get`` gives a host's variables as they were written, so that no value is evaluated for its name.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
+- ``Task.get_ds`` has a task as it was written.
 
 What ansible-core 2.17 to 2.22 call in the same way is overridden with whatever arguments and return values they use.
 """
@@ -20,6 +21,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -82,6 +84,22 @@ def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator
     for host in hosts:
         written = hostvars.raw_get(host)
         yield host, {**shared, **written}, set(written)
+
+
+def is_loaded(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
+    """Whether an option, or a variable that it uses, was written with ``from_yaml``.
+
+    That filter turns an empty file into null, and only the source tells it from a null that the user wrote.
+    """
+    defaults = [arguments for entry in task.module_defaults or () for arguments in entry.values()]
+    written = [*(task.get_ds() or {}).values(), *defaults]
+    texts = [str(arguments.get(option)) for arguments in written if isinstance(arguments, Mapping)]
+    seen: set[str] = set()
+    while texts:
+        names = set(re.findall(r"\w+", texts.pop())) - seen
+        seen |= names
+        texts += [variables[name] for name in names if isinstance(variables.get(name), str)]
+    return "from_yaml" in seen
 
 
 def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:

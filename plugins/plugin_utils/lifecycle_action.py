@@ -37,11 +37,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyopsError,
     OptionError,
+    PolicyError,
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.ansible_internals import ModuleRunner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.ansible_internals import ModuleRunner, is_loaded
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import (
     ControllerTask,
     HostFailed,
@@ -215,6 +216,8 @@ class LifecycleAction(ModuleRunner):
             if not isinstance(secret, str) or secret == _masking.MASK:
                 raise OptionError(f"{name}: it must be a text, so put it in quotes (and a masked one is no passphrase)")
         options, self._typing_warnings = typed.read(spec, self._user_options)
+        if options.get("policy", {}) in (None, "") and is_loaded(self._task, "policy", self._variables):
+            raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
         validation = ArgumentSpecValidator(spec).validate(options)
         if validation.error_messages:
             # Validated once more without secrets, which Ansible's messages quote.

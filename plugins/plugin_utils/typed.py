@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import typed_values
 
@@ -48,8 +48,6 @@ def read(spec: dict, options: Mapping) -> tuple[dict, list[str]]:
     Raises:
         OptionError: some cannot be read without guessing.
     """
-    if "policy" in spec and options.get("policy", {}) in (None, ""):  # from_yaml turns an empty file into null
-        raise PolicyError("policy: is empty; check the policy file. For no policy, omit the option or set it to {}")
     remarks = _Remarks()
     options = _read_suboptions(spec, options, "", remarks)
     if mistakes := list(dict.fromkeys(remarks.mistakes)):

@@ -90,7 +90,9 @@ def _for_agents(status: Mapping) -> Iterator[_Step]:
     if due := [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]:
         yield f"Have {', '.join(due)} prove that their keys work.", "prove", _AGENT_FILE
     if expiring := [row["name"] for row in agents if row["expires"] <= soon and row["state"] != "lost"]:
-        text = f"Have {', '.join(expiring)} renew their certificates, and put the new agent.yml into the inventory."
+        text = (
+            f"Have {', '.join(expiring)} move their certificates (not keys) away, enrol again, and send you agent.yml."
+        )
         yield text, "enrol", "keyops_agent=AGENT"
 
 

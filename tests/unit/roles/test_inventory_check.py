@@ -75,6 +75,17 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
         {"set_fact": {"keyops_request": {"request_id": "0"}}},  # for the role testing
         {CHECK: {"strict": True}},
         {"keyops.lifecycle.private_key": {"keys": [key], "policy": policy, "state_dir": f"{tmp_path}/state"}},
+        {
+            "import_role": {"name": "keyops.lifecycle.provision"},
+            "vars": {"keyops_keys": [key], "keyops_policy": policy, "keyops_state_dir": f"{tmp_path}/state"},
+        },
+        {
+            "keyops.lifecycle.private_key": {
+                "keys": [{**key, "key": f"{tmp_path}/b.key"}],
+                "policy": None,
+                "state_dir": f"{tmp_path}/state",
+            }
+        },
     ]
     play = {"hosts": "localhost", "gather_facts": False, "ignore_errors": True, "vars": {"keyops_successors": []}}
     (tmp_path / "play.json").write_text(json.dumps([{**play, "tasks": tasks}]))
@@ -82,3 +93,4 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
     text = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=300).stdout
     assert set(re.findall(r"(keyops_\w+) \(localhost\)", text)) == {"keyops_issuers", "keyops_successors"}
     assert "InventoryMistake" in text and "PolicyError" in text and not (tmp_path / "a.key").exists()
+    assert (tmp_path / "b.key").exists(), "a written null means no policy"

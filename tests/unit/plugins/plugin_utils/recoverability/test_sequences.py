@@ -34,6 +34,8 @@ from hypothesis.stateful import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 
 HOSTS = st.sampled_from(["mail1", "mail2"])
+#: What a new recovery of a key without freezes does not depend on.
+UNREAD = ("events/", "decisions/", "approvals/", "holds/", "deposits/", "places/")
 CANDIDATES = {"office": ["anna", "ben", "carl", "dora", "emil", "again/carl"], "notary": ["nina", "otto", "pia"]}
 
 
@@ -76,8 +78,9 @@ class Life(RuleBasedStateMachine):
         except KeyopsError as error:
             self.reached[f"{name}: {type(error).__name__}"] += 1
             return None
-        self.reached[f"{name}: done"] += 1
-        return result
+        failure = result["error_class"] if isinstance(result, dict) and result.get("failed") else None
+        self.reached[f"{name}: {failure or 'done'}"] += 1
+        return None if failure else result
 
     def copy(self, path):
         return Path(shutil.copy(path, tempfile.mkdtemp(dir=self.run.directory)))
@@ -221,9 +224,10 @@ class Life(RuleBasedStateMachine):
                 assert (state in ("current", "outdated")) == is_usable, row
 
     def recover(self, vault, host, agents):
-        """A recovery is repeated unless the agents and all objects but events are the same."""
+        """A recovery is repeated unless the agents and all objects that it reads are the same."""
         with contextlib.closing(sqlite3.connect(vault)) as connection:
-            objects = connection.execute("SELECT path, content FROM object WHERE path NOT LIKE 'events/%'").fetchall()
+            objects = connection.execute("SELECT path, content FROM object").fetchall()
+        objects = [(path, content) for path, content in objects if not path.startswith(UNREAD)]
         state = (hashlib.sha256(b"".join(path.encode() + content for path, content in objects)).digest(), host, *agents)
         if state not in self.run.recovered:
             self.reached["real recoveries"] += 1

@@ -87,8 +87,7 @@ def test_all_agents_are_replaced_after_a_host_was_dropped(firm):
     for leaving, successor in (("anna", "dora"), ("ben", "emil"), ("carl", "nina")):
         firm.people[leaving].hand_over(firm.path, firm.people[successor])
         firm.people[successor].take_over(firm.path, firm.people[leaving])
-        with contextlib.suppress(KeyopsError) if leaving == "anna" else contextlib.nullcontext():  # no quorum yet
-            firm.complete(agent=leaving)
+        assert not firm.complete(agent=leaving).get("failed")
     assert firm.read_status()["not_recoverable"] == 0 and firm.recover(firm.path, "mail2", ["dora", "emil"])
 
 
