@@ -81,7 +81,9 @@
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          Approved. If this vault is a copy, give it to the next agent, or back to the administrator for the playbook merge.
+          {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ keyops_looked_at.purpose }}, for {{ keyops_looked_at.key_count }} key(s) of
+          {{ keyops_looked_at.key_owners | map(attribute='key_owner') | join(', ') | truncate(300) }}.
+          If this vault is a copy, give it to the next agent, or back to the administrator for the playbook merge.
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

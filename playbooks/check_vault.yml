@@ -28,6 +28,11 @@
       run_once: true
       when: keyops_known_vaults | length > 0
 
+    - name: Say what was checked
+      ansible.builtin.debug:
+        msg: "{{ 'The vault can be read with this credential.' if keyops_known_vaults else 'No host has keyops_vault, so nothing was checked.' }}"
+      run_once: true
+
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       run_once: true

@@ -10,6 +10,10 @@
   hosts: localhost
   connection: local
   gather_facts: false
+  vars:
+    __keyops_done: "{{ keyops_destruction.results | selectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
+    __keyops_left: "{{ keyops_destruction.results | rejectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
+  vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -60,39 +64,53 @@
         vault: "{{ keyops_vault }}"
         decision_id: "{{ keyops_decision_id }}"
         purpose: "{{ keyops_purpose }}"
+        expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
+        recovery_groups: "{{ __keyops_all_groups }}"
         certificate: "{{ keyops_destruction_certificate | default(omit) }}"
         signing_key: "{{ keyops_decision_key | default(omit) }}"
         signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit) }}"
       register: keyops_destruction
       when: keyops_decision_id is defined and keyops_purpose in ['destroy', 'protect']
 
-    - name: Say what was destroyed
-      ansible.builtin.assert:
-        that: keyops_gone | length > 0
-        success_msg: "Destroyed: the archive of {{ keyops_gone | length }} of {{ keyops_destruction.results | length }} key(s)."
-        fail_msg: "Nothing was destroyed: {{ keyops_destruction.results | map(attribute='state') | unique | join(', ') }}."
-      vars:
-        keyops_gone: "{{ keyops_destruction.results | selectattr('state', 'in', ['destroyed', 'gone']) }}"
-      when: keyops_decision_id is defined and keyops_purpose == 'destroy'
-
-    - name: Say how many keys are protected
-      ansible.builtin.debug:
-        msg: >-
-          {{ keyops_destruction.results | selectattr('state', 'equalto', 'protected') | length }} of {{ keyops_destruction.results | length }}
-          key(s) are protected{{ '' if keyops_open == [] else '. Not so: ' ~ keyops_open | map(attribute='state') | unique | join(', ')
-          ~ ' (docs/agents.md says what counts)' }}.
-      vars:
-        keyops_open: "{{ keyops_destruction.results | rejectattr('state', 'equalto', 'protected') }}"
-      when: keyops_decision_id is defined and keyops_purpose == 'protect'
-
     - name: Lift the holds
       keyops.lifecycle.key_hold:
         vault: "{{ keyops_vault }}"
         state: absent
         decision_id: "{{ keyops_decision_id }}"
+      register: __keyops_released
       when: keyops_decision_id is defined and keyops_purpose == 'lift_hold'
+
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ [keyops_decision, keyops_destruction, __keyops_released] | map(attribute='summary', default=[]) | flatten }}"
+
+    - name: Count the keys
+      ansible.builtin.debug:
+        msg: >-
+          {{ __keyops_done | length }} of {{ keyops_destruction.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }}
+          {{ 'protected' if keyops_purpose == 'protect' else 'destroyed' }}.
+      when: keyops_destruction is not skipped
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       run_once: true
       when: not (keyops_strict | default(false) | bool)
+
+    # Some keys can never be protected. They fail the run only if somebody is awaited, or if it protects no key at all.
+    - name: Fail if the decision was not carried out for every key
+      ansible.builtin.fail:
+        msg: >-
+          {% for state, rows in __keyops_left | groupby('state') %}{{ rows | length }} key(s) {{ state }}: {{ __keyops_remedies[state] }}. {% endfor -%}
+          {{ ('Awaited: ' ~ __keyops_awaited[:5] | join('; ') ~ '.') if __keyops_awaited else '' }}
+      vars:
+        __keyops_awaited: "{{ __keyops_left | map(attribute='missing') | select | unique }}"
+        __keyops_remedies:
+          not approved: have more agents run approve_decision, merge their copy if they use one, and run this again
+          held: have the holds released (keyops_purpose=lift_hold), and ask for a new decision
+          archived anew: ask for a new decision
+          expired: ask for a new decision
+          not protected: if nobody is awaited, run protect and ask for a new decision, or rotate these keys (docs/agents.md)
+      when:
+        - keyops_destruction is not skipped
+        - __keyops_left | length > 0
+        - keyops_purpose == 'destroy' or __keyops_awaited | length > 0 or __keyops_done | length == 0

@@ -33,10 +33,15 @@
         reason: "{{ keyops_reason }}"
       register: keyops_held
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_held.summary }}"
+
     - name: Say what is held
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_held.results | length }} key(s) are held, {{ keyops_held.results | selectattr('changed') | length }} of them newly,
+          {{ keyops_held.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }} held,
+          {{ keyops_held.results | selectattr('changed') | length }} of them newly,
           because: {{ keyops_reason }}
 
     - name: Warn of mistakes in the inventory

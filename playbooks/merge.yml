@@ -23,25 +23,39 @@
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
-          - keyops_vault_copy is defined
-        fail_msg: Needed are keyops_vault and keyops_vault_copy, the file that an agent has sent back.
+          - keyops_vault_copy is defined or keyops_accept_rollback is defined
+        fail_msg: Needed are keyops_vault and keyops_vault_copy, the file that an agent has sent back, or keyops_accept_rollback.
         quiet: true
 
     - name: Take over what agents have signed in the copy
       keyops.lifecycle.vault_merge:
         vault: "{{ keyops_vault }}"
-        copy: "{{ keyops_vault_copy }}"
+        copy: "{{ keyops_vault_copy | default(omit) }}"
+        accept_rollback: "{{ keyops_accept_rollback | default(omit) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: keyops_merged
 
+    - name: List the keys
+      ansible.builtin.debug:
+        msg: "{{ keyops_merged.summary }}"
+      when: keyops_merged.summary | length > 0
+
     - name: Say whose statements are new
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_merged.results | map(attribute='statements') | sum }} statement(s) are new in the vault, signed by:
+          {{ keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }} new in the vault, signed by:
           {{ keyops_merged.results | map(attribute='agent') | join(', ') or 'nobody' }}.
+      when: keyops_vault_copy is defined
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       run_once: true
       when: not (keyops_strict | default(false) | bool)
+
+    - name: Fail if a statement was not merged
+      ansible.builtin.fail:
+        msg: >-
+          {{ keyops_merged.rejected | length }} statement(s) in the copy were not merged, such as {{ keyops_merged.rejected[0] }}: no known agent has
+          signed them. Add the successor to keyops_recovery_groups and run merge again; if there is none, find out who changed the copy.
+      when: keyops_merged.rejected | length > 0

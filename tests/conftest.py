@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import gc
 import random
+import uuid
 
 import pytest
 import soak
@@ -25,6 +26,12 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """A seed for each test."""
     random.seed(f"{soak.SEED} {item.nodeid}")
     item.add_report_section("setup", "chance", f"KEYOPS_SEED={soak.SEED} repeats it")
+
+
+@pytest.fixture(autouse=True)
+def _new_controller(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Tests that start from copies of one vault must not see each other's log heads."""
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.getbasetemp() / f"state-{uuid.uuid4().hex}"))
 
 
 def pytest_collection_finish() -> None:

@@ -360,6 +360,10 @@ class VaultMoved(VaultError):
     """The vault went on elsewhere, and takes no new keys here."""
 
 
+class VaultRolledBack(VaultError):
+    """The vault's log lacks an event that it had before, so nothing is destroyed."""
+
+
 class EventLogError(VaultError):
     """The event log does not verify."""
 

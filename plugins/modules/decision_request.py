@@ -89,6 +89,11 @@ key_owners:
   returned: success
   type: list
   elements: str
+summary:
+  description: A few lines for people, by key. The wording may change.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

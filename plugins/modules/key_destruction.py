@@ -19,6 +19,7 @@ description:
     the key stays archived. Each share takes the approval of its own agent, whose machine has opened the other one.
     Old shares take that of the agent who has their place now, or of a quorum of the new group, and
     M(keyops.lifecycle.agent_proof) in the last half year.
+  - Nothing is destroyed in a vault that was rolled back, or in a SQLite vault that another process has open.
   - Copies are not reached. Backups of the vault, deposits with escrow agencies and the key on its host are
     yours to remove.
   - With a vault server it takes the credential of the duty C(destroyer).
@@ -32,10 +33,29 @@ options:
     type: str
     choices: [destroy, protect]
     default: destroy
+  expected_heads:
+    description: Heads that the event log must have, in addition to those that this controller remembers.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      number:
+        description: Number of the event.
+        type: int
+        required: true
+      digest:
+        description: Its digest.
+        type: str
+        required: true
+  recovery_groups:
+    description: Today's recovery groups. With O(purpose=protect), proofs of agents listed in C(lost) do not count.
+    type: list
+    elements: dict
+    default: []
   certificate:
     description:
       - Absolute path on the controller for a signed certificate of destruction. It names the destroyed keys, the
-        decision, and the copies that the event log knows of, such as deposits.
+        decision, what remains of them, and the copies that the event log knows of, such as deposits.
       - Not with O(purpose=protect), which destroys no key.
     type: path
   signing_key:
@@ -80,18 +100,23 @@ results:
       type: str
       returned: success
     state:
-      description: V(destroyed), V(gone) when it was destroyed before, V(held), V(not approved), or
+      description: V(destroyed), V(gone) when it was destroyed before, V(held), V(not approved), V(expired), or
         V(archived anew). For the purpose V(protect), V(protected), V(not protected) or V(not approved).
       type: str
       returned: success
     missing:
-      description: How many more agents of which group have to approve, and who can; empty when enough have.
+      description: Who has yet to approve, or to pass a proof; empty if nobody is awaited.
       type: str
-      returned: for the purpose V(destroy)
+      returned: success
     changed:
       description: Whether something was destroyed, or would be.
       type: bool
       returned: success
+summary:
+  description: A few lines for people, by key. The wording may change.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -103,6 +128,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.PRESENT_GROUPS,
+    "expected_heads": {
+        "type": "list",
+        "elements": "dict",
+        "default": [],
+        "options": {"number": {"type": "int", "required": True}, "digest": {"type": "str", "required": True}},
+    },
     "decision_id": {"type": "str", "required": True},
     "purpose": {"type": "str", "choices": ["destroy", "protect"], "default": "destroy"},
     "certificate": {"type": "path"},

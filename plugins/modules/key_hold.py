@@ -69,6 +69,11 @@ results:
       description: Whether its hold was placed or lifted, or would be.
       type: bool
       returned: success
+summary:
+  description: A few lines for people, by key. The wording may change.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

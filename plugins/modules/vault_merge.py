@@ -15,14 +15,19 @@ description:
   - Agents whose machines do not reach the vault work with a copy of its file. This module adds to the vault what they
     have signed there, such as handovers, approvals and proofs. The vault may have been in use meanwhile.
   - The copy may also be a deposit from which an escrow agency has released keys.
+  - After a backup was restored, a newer copy brings back holds and destruction marks.
   - The events that only the copy has are kept beside the vault's own log, as they are, and one event says so.
   - It takes only statements that an agent has signed whom a record or O(recovery_groups) names, so the way of the copy
     need not be trusted. Nothing in the vault is changed.
 options:
   copy:
-    description: Absolute path of the copy on the controller, a SQLite vault.
+    description: Absolute path of the copy on the controller, a SQLite vault. Required without O(accept_rollback).
     type: path
-    required: true
+  accept_rollback:
+    description:
+      - Why the vault was restored from a backup. The reason is logged, and the controller stops expecting the events
+        that were lost, so keys can be destroyed again. Merge a newer copy, or place lost holds again, first.
+    type: str
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.vault_group
@@ -63,6 +68,16 @@ results:
       description: How many statements were added.
       type: int
       returned: success
+rejected:
+  description: Paths in the copy of what was not merged because it does not verify. The playbook fails if there are any.
+  returned: success
+  type: list
+  elements: str
+summary:
+  description: A few lines for people, by key. The wording may change.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -75,7 +90,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.RECOVERY_GROUPS,
-    "copy": {"type": "path", "required": True},
+    "copy": {"type": "path"},
+    "accept_rollback": {"type": "str"},
 }
 
 

@@ -54,6 +54,7 @@ class ControllerTask:
         hosts: the names of all hosts of the inventory.
         transport: how Ansible reaches the host; ``local`` is this machine.
         show: shows a line to the user at once, while the task goes on.
+        warn: the same for a warning.
         expected: what belongs on the host (places.py), when it was read before; None: ask the vault.
     """
 
@@ -70,4 +71,5 @@ class ControllerTask:
     hosts: Sequence[str] = ()
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
+    warn: Callable[[str], None] = field(default=_show_nothing, repr=False)
     expected: Mapping[str, str] | None = field(default=None, repr=False)

@@ -29,8 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decisio
     Quorum,
     Target,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, numbered, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import destroyed_archives, handovers, numbered, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.freezes import agents_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest_stored
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 _HOLD = "keyops-hold/1"
@@ -60,8 +61,9 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
     """The signed decision, unverified."""
     objects = vault.read([paths.decision(decision_id)])
     if not objects:
+        nearest = suggest_stored(vault, "decisions/", decision_id)
         raise ObjectNotFound(
-            f"the vault has no decision {decision_id}: compare the ID with what the requester was shown"
+            f"the vault has no decision {decision_id}{nearest}: compare the ID with what the requester was shown"
         )
     return objects[paths.decision(decision_id)]
 
@@ -75,7 +77,7 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
         yield decision_statement.read_page(objects[paths.decision(digest)], digest)
 
 
-def read_quorum(vault: Vault, decision_id: str, purpose: str, sound: Mapping[str, Iterable[Record]]) -> Quorum:
+def read_quorum(vault: Vault, decision_id: str, decision: Decision, sound: Mapping[str, Iterable[Record]]) -> Quorum:
     """The approvals of all agents of these revisions."""
     agents = {agent_id for revisions in sound.values() for agent_id in agents_of(revisions)}
     wanted = {
@@ -86,7 +88,7 @@ def read_quorum(vault: Vault, decision_id: str, purpose: str, sound: Mapping[str
     approvals: dict[str, list[bytes]] = {}
     for path, envelope in vault.read(wanted).items():
         approvals.setdefault(wanted[path], []).append(envelope)
-    return Quorum(decision_id, purpose, approvals)
+    return Quorum(decision_id, decision, approvals)
 
 
 def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes) -> None:
@@ -132,33 +134,54 @@ def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
     return numbered.read(vault, paths.hold, key_ids)
 
 
+def parse_hold(content: bytes) -> dict:
+    """The members of a hold or release. What cannot be read is a hold."""
+    try:
+        return canonical.load_object(content, _HOLD, _HOLD_FIELDS)
+    except FormatError:
+        return {"format": _HOLD, "decision_id": "", "reason": "a hold that cannot be read", "created": ""}
+
+
 def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Of each key with holds that no quorum has lifted, their reasons. What cannot be read holds, too."""
+    """Of each key with holds that no quorum has released, their reasons."""
+    holds = {key_id: list(map(parse_hold, series)) for key_id, series in read_holds(vault, key_ids).items()}
+    releases = [(hold["decision_id"], key_id) for key_id in holds for hold in holds[key_id] if hold["decision_id"]]
+    decided = _find_decided(vault, "lift_hold", releases)
     held: dict[str, list[str]] = {}
-    for key_id, series in read_holds(vault, key_ids).items():
-        first = 0
-        reasons = []
-        for number, content in enumerate(series, start=1):
-            try:
-                value = canonical.load_object(content, _HOLD, _HOLD_FIELDS)
-            except FormatError:
-                value = {"decision_id": "", "reason": "a hold that cannot be read"}
-            reasons.append(value["reason"])
-            if value["decision_id"] and is_lifted(vault, key_id, value["decision_id"], number - 1):
-                first = number
-        if reasons[first:]:
-            held[key_id] = reasons[first:]
+    for key_id, series in holds.items():
+        valid = [index for index, hold in enumerate(series) if decided.get((hold["decision_id"], key_id)) == index]
+        if standing := series[max(valid, default=-1) + 1 :]:
+            held[key_id] = [hold["reason"] for hold in standing]
     return held
 
 
-def is_lifted(vault: Vault, key_id: str, decision_id: str, holds: int) -> bool:
-    """Whether a quorum has decided to lift all of a key's holds, of which there were so many."""
-    try:
-        decision = read(vault, check_digest(decision_id))
-        targets = [target for page in read_targets(vault, decision) for target in page if target.key_id == key_id]
-    except (FormatError, RecoveryError, ObjectNotFound):
-        return False
-    if decision.purpose != "lift_hold" or not targets or targets[0].holds != holds:
-        return False
-    present = read_present(vault, [key_id])
-    return read_quorum(vault, decision_id, decision.purpose, present).has_decided(present[key_id])
+def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+    """By key ID the decision, of keys that are marked as destroyed by a quorum and have got no hold since."""
+    marks = destroyed_archives.read_marks(vault, key_ids)
+    decided = _find_decided(vault, "destroy", [(decision_id, key_id) for key_id, decision_id in marks.items()])
+    series, held = read_holds(vault, marks), find_held(vault, marks)
+    return {
+        key_id: decision_id
+        for (decision_id, key_id), holds in decided.items()
+        if holds == len(series[key_id]) and key_id not in held
+    }
+
+
+def _find_decided(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
+    """Of pairs of decision ID and key ID, those that a quorum has decided, and how many holds the key had then."""
+    wanted: dict[str, set[str]] = {}
+    for decision_id, key_id in pairs:
+        wanted.setdefault(decision_id, set()).add(key_id)
+    decided = {}
+    for decision_id, key_ids in wanted.items():
+        try:
+            decision = read(vault, check_digest(decision_id))
+            targets = [target for page in read_targets(vault, decision) for target in page if target.key_id in key_ids]
+        except (FormatError, RecoveryError, ObjectNotFound):
+            continue  # it decides nothing
+        present = read_present(vault, key_ids)
+        quorum = read_quorum(vault, decision_id, decision, present)
+        for target in targets:
+            if decision.purpose == purpose and quorum.has_decided(present[target.key_id]):
+                decided[decision_id, target.key_id] = target.holds
+    return decided

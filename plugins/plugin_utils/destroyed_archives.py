@@ -10,9 +10,14 @@ So a key counts as destroyed when it is marked and none of its sealed keys is le
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    DestroyedRefused,
+    FormatError,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records
@@ -55,7 +60,17 @@ def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     return marked - {sealed[path] for path in vault.exists(sealed)}
 
 
-def require_none(vault: Vault, key_ids: Iterable[str]) -> None:
-    """Raise DestroyedRefused when the archive of one of the keys was destroyed."""
-    if gone := sorted(find(vault, key_ids)):
+def read_marks(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+    """By key ID, the decision that its mark names."""
+    marks = {}
+    for path, content in vault.read(map(paths.destroyed, find_marked(vault, key_ids))).items():
+        with contextlib.suppress(FormatError):  # it names no decision
+            fields = {"key_id": str, "decision_id": str, "created": str}
+            marks[path.split("/")[1]] = canonical.load_object(content, _DESTROYED, fields)["decision_id"]
+    return marks
+
+
+def refuse(destroyed: Iterable[str]) -> None:
+    """Raise DestroyedRefused unless there is no such key."""
+    if gone := sorted(destroyed):
         raise DestroyedRefused(f"key {gone[0]}: {EXPLANATION} ({len(gone)} such keys)")

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract im
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_check import LogReport
 
-__all__ = ["Event", "Head", "append", "find_lost", "read_head", "require_open", "verify"]
+__all__ = ["Event", "Head", "append", "find_lost", "find_move", "read_head", "require_open", "verify"]
 
 #: Seconds to try for a number before giving up.
 PATIENCE = 120.0
@@ -57,6 +57,11 @@ class _End:
 
 #: The end of a vault's log as this process saw it last: the next event is tried behind it at once.
 _seen: WeakKeyDictionary[Vault, _End] = WeakKeyDictionary()
+
+
+def find_move(vault: Vault) -> moved_vault.Move | None:
+    """Where the vault was migrated to, if it was."""
+    return moved_vault.move_of(vault, _find_end(vault, Head(0, ZEROS)).content)
 
 
 def require_open(vault: Vault) -> None:
@@ -135,11 +140,9 @@ def read_head(vault: Vault) -> Head:
 
 def find_lost(vault: Vault, heads: Iterable[Head]) -> list[Head]:
     """Those of the heads, seen before, that the log does not have any more; one question to the vault for all."""
-    wanted = {paths.event(head.number): head for head in heads}
-    objects = vault.read(wanted)
-    return [
-        head for path, head in sorted(wanted.items()) if canonical.hash_bytes(objects.get(path, b"")) != head.digest
-    ]
+    wanted = sorted({head for head in heads if head.number}, key=lambda head: (head.number, head.digest))
+    objects = vault.read(paths.event(head.number) for head in wanted)
+    return [head for head in wanted if canonical.hash_bytes(objects.get(paths.event(head.number), b"")) != head.digest]
 
 
 def verify(

@@ -153,7 +153,11 @@ class LifecycleAction(ModuleRunner):
             hosts=self._variables.get("groups", {}).get("all", ()),
             transport=getattr(self._connection, "transport", ""),
             show=self._show,
+            warn=self._warn,
         )
+
+    def _warn(self, text: str) -> None:
+        self._display.warning(text)
 
     def _show(self, line: str) -> None:
         self._display.display(line)

@@ -86,6 +86,22 @@ class OpenMessages:
         return any(len(agent_ids) >= threshold for agent_ids, threshold in made.values())
 
 
+def find_holding(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
+    """By key ID, the paths of the statements that hold encrypted shares of it, with or without the layer."""
+    holding: dict[str, list[str]] = {}
+    for path, envelope in _walk(vault, frozenset()):
+        kind, key_id = path.split("/")[1:3]
+        with contextlib.suppress(FormatError):  # it hands nothing over
+            named = (
+                {share.key_id for share in handover_statement.read_handover(envelope).shares}
+                if kind in _HANDED
+                else {key_id}
+            )
+            for found in named & key_ids:
+                holding.setdefault(found, []).append(path)
+    return holding
+
+
 def _walk(vault: Vault, without: Set[str]) -> Iterator[tuple[str, bytes]]:
     """Paths and contents of what agents have signed about shares."""
     last = ""

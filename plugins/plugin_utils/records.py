@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Union
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
+    ObjectNotFound,
     RecordMismatch,
     VaultForbidden,
 )
@@ -30,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import numbered, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest_stored
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 if TYPE_CHECKING:  # every play loads this file, and few seal
@@ -82,6 +84,16 @@ def walk_listed(vault: Vault, listed: Mapping[str, Sequence[str]]) -> dict[str, 
             number += 1
 
     return {key_id: tuple(read_series(key_id)) for key_id in listed}
+
+
+def require_known(vault: Vault, walked: Mapping[str, Iterable[RevisionOrProblem]], option: str) -> None:
+    """Raise ObjectNotFound, with the nearest key ID, if one of these keys has no record."""
+    for key_id, series in walked.items():
+        if not any(series):
+            raise ObjectNotFound(
+                f"{option}: the vault has no record of key {key_id}{suggest_stored(vault, 'records/', key_id)}; look "
+                "it up with the playbook status and keyops_find"
+            )
 
 
 def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, list[str]]]:

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The playbooks status and audit as users run them."""
+"""Exit codes of the playbooks, as users run them."""
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 
@@ -60,3 +61,30 @@ def test_the_audit_waits_for_a_slow_host_under_the_strategy_free(tmp_path):
     }
     code, text = play(tmp_path, "audit", {"hosts": hosts, "vars": common}, ANSIBLE_STRATEGY="free")
     assert code == 0, text
+
+
+def test_decide_merge_and_deposit_fail_while_work_is_left(tmp_path):
+    firm = company.Company(tmp_path, company.enrol(tmp_path / "people"), escrow=True)
+    key_id = firm.archive("mail1")
+
+    def run(name, variables):
+        own = {"keyops_vault": {"path": str(firm.path)}, "keyops_recovery_groups": firm.groups(), "keyops_strict": True}
+        return play(tmp_path, name, {"hosts": {"mail1": {}}, "vars": own}, "-e", variables)
+
+    firm.people["ben"].make_post_quantum_key()
+    firm.controller.run("share_protection", recovery_groups=firm.groups())
+    code, text = run("decide", f"keyops_purpose=protect keyops_decision_id={firm.ask_decision('protect', key_id)}")
+    assert code == 2 and "0 of 1 key(s) are protected" in text and "Awaited: anna, ben" in text, text
+
+    copy = shutil.copy(firm.path, tmp_path / "copy.db")
+    firm.people["nina"].hand_over(copy, firm.people["pia"])
+    firm.people["pia"].take_over(copy, firm.people["nina"])
+    code, text = run("merge", f"keyops_vault_copy={copy}")
+    assert code == 2 and "1 statement(s) in the copy were not merged" in text, text
+    firm.replace("notary", "nina", "pia")
+    code, text = run("merge", f"keyops_vault_copy={copy} keyops_accept_rollback=test")
+    assert code == 0, text
+
+    files = f"keyops_deposit_file={firm.deposit_path} keyops_deposit_key={tmp_path}/people/officer.key"
+    code, text = run("deposit", f"keyops_deposit_group=notary {files}")
+    assert code == 2 and "cannot decrypt 1 key(s)" in text, text

@@ -209,8 +209,9 @@ class Quorum:
         approvals: per agent ID the envelopes.
     """
 
-    def __init__(self, decision_id: str, purpose: str, approvals: Mapping[str, Iterable[bytes]]) -> None:
-        self._decision_id, self._purpose, self._approvals = decision_id, purpose, approvals
+    def __init__(self, decision_id: str, decision: Decision, approvals: Mapping[str, Iterable[bytes]]) -> None:
+        self._decision_id, self._purpose, self._approvals = decision_id, decision.purpose, approvals
+        self._requester = key_id_of_certificate(decision.requester_certificate)
         self._verified: dict[tuple[str, bytes], bool] = {}
 
     def has_decided(self, revisions: Iterable[Record]) -> bool:
@@ -228,7 +229,11 @@ class Quorum:
         return ""
 
     def _describe_group(self, group: RecordedGroup) -> str:
-        names = [agent.name for agent in group.agents if not self.has_approved(agent)]
+        names = [
+            agent.name
+            for agent in group.agents
+            if not (self.has_approved(agent) or self._is_requester(agent.agent_id, agent.signing_certificate))
+        ]
         return f"{group.threshold - len(set(self._list_signers(group)))} more of {group.name} ({', '.join(names)})"
 
     def find_approvers(self, revision: Record) -> frozenset[str]:
@@ -248,10 +253,14 @@ class Quorum:
 
     def _is_approved(self, agent_id: str, certificate: bytes) -> bool:
         if (agent_id, certificate) not in self._verified:
-            self._verified[agent_id, certificate] = any(
+            self._verified[agent_id, certificate] = not self._is_requester(agent_id, certificate) and any(
                 self._is_valid(envelope, agent_id, certificate) for envelope in self._approvals.get(agent_id, ())
             )
         return self._verified[agent_id, certificate]
+
+    def _is_requester(self, agent_id: str, certificate: bytes) -> bool:
+        """The requester has no vote, whatever their own machine has signed."""
+        return self._requester in (agent_id, key_id_of_certificate(certificate))
 
     def _is_valid(self, envelope: bytes, agent_id: str, certificate: bytes) -> bool:
         try:

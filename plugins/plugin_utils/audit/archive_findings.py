@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import (
+    CONDEMNED,
     CURRENT,
     NO_QUORUM,
     UNUSABLE,
@@ -88,7 +89,7 @@ def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
 def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
     """Keys for which today's agents have no quorum. Frozen and damaged archives have findings of their own."""
     for key_id, found in vault.survey.keys.items():
-        if found.obstacle == NO_QUORUM:
+        if found.obstacle in (NO_QUORUM, CONDEMNED):
             latest, cause = found.key.revisions[-1], explanations.explain_obstacle(found, vault.survey.roster)
             kind = finding_kinds.NOT_RECOVERABLE
             yield Finding(kind, latest.host, latest.place, key_id, cause.text, remedy=cause.remedy)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The status of an archive: it reads the vault and the inventory, contacts no host, and writes at most one file."""
+"""The status of an archive: it reads the vault and the inventory, contacts no host, and does not change the vault."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ from collections.abc import Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.collector import pause_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.status import activity, key_lookup, screen, status_data
@@ -43,6 +45,7 @@ def run(task: ControllerTask) -> dict:
         status = status_data.read_status(task.vault, survey, events, hosts, task.inventory)
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
+    task_events.remember_head(task, event_log.read_head(task.vault))
     rows = _describe_matches(matches, survey, hosts, events)
     if dest:
         everything = (key_lookup.describe_key(found, survey.roster, hosts) for found in survey.keys.values())

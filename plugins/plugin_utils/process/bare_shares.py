@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.named_sha
     name_digest,
     path_of,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.roster import read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.replaced_shares import ReplacedShares
 
 
@@ -60,6 +61,12 @@ def destroy(task: ControllerTask, decision_id: str, decision: Decision) -> dict:
     if work.silent:
         names = ", ".join(sorted(work.silent))
         warnings.append(f"old shares stay, because who has their places now has not approved this decision: {names}")
+    steps = [
+        f"{', '.join(sorted(names))} must run the playbook {playbook}"
+        for names, playbook in ((work.absent, "approve_decision"), (work.unproven, "prove"))
+        if names
+    ]
+    rows = [{**row, "missing": "" if row["state"] == "protected" else "; ".join(steps)} for row in rows]
     return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": warnings}
 
 
@@ -70,12 +77,14 @@ class _Work:
         gone: paths that were destroyed; in check mode, those that would be.
         unproven: names of agents for whose proof old shares wait.
         silent: names of those for whose approval they wait.
+        absent: names of all agents who have not approved.
     """
 
     def __init__(self, task: ControllerTask, decision_id: str, decision: Decision) -> None:
         self.gone: set[str] = set()
         self.unproven: set[str] = set()
         self.silent: set[str] = set()
+        self.absent: set[str] = set()
         self._task, self._decision_id, self._decision = task, decision_id, decision
         self._replaced = ReplacedShares(task.vault)
         self._approved: set[str] = set()
@@ -89,9 +98,15 @@ class _Work:
         """Destroy the shares of these keys."""
         vault = self._task.vault
         sound, present = decisions.read_revisions(vault, [target.key_id for target in page])
-        quorum = decisions.read_quorum(vault, self._decision_id, self._decision.purpose, present)
+        quorum = decisions.read_quorum(vault, self._decision_id, self._decision, present)
         approved = {key_id: revisions for key_id, revisions in present.items() if quorum.has_decided(revisions)}
         self._approved.update(approved)
+        self.absent.update(
+            agent.name
+            for revisions in present.values()
+            for agent in list_agents(revisions)
+            if not quorum.has_approved(agent)
+        )
         named = {digest for target in page for digest in target.sealed_keys}
         known = {key_id: sound[key_id] for key_id in approved}
         replaced = self._find_replaced(known, approved, quorum, named)
@@ -175,4 +190,7 @@ class _Work:
     def _find_unproven(self, heirs: Set[RecordedAgent]) -> set[RecordedAgent]:
         agents = {heir.agent_id: heir.signing_certificate for heir in heirs}
         proofs = agent_proofs.read(self._task.vault, agents)
+        roster = read_roster(self._task.vault, self._task.params["recovery_groups"])
+        for agent in (agent for agent in roster.agents if agent.is_lost):
+            proofs.pop(agent.agent_id, None)
         return {heir for heir in heirs if not agent_proofs.is_current(proofs.get(heir.agent_id), times.now())}

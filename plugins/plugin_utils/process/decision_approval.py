@@ -23,7 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decisio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, destroyed_archives, handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import require_own_machine
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import (
+    require_agent,
+    require_own_machine,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import add_warnings
 
 
@@ -41,10 +44,12 @@ class _About:
 
     Attributes:
         agents: by each ID that the records have for this agent, the key ID of its signing key.
+        names: of all agents of these keys.
     """
 
     def __init__(self) -> None:
         self.agents: dict[str, str] = {}
+        self.names: set[str] = set()
         self._owners: Counter[str] = Counter()
         self._holds: Counter[str] = Counter()
         self._former: Counter[str] = Counter()
@@ -68,6 +73,7 @@ class _About:
             self._former.update(_count_former(page, sound, present))
             _check_layers(task, present, {digest for target in page for digest in target.sealed_keys})
         self._owners.update(target.key_owner for target in page)
+        self.names.update(agent.name for dummy, agent in _list_agents(present))
         self.agents.update(
             {
                 agent.agent_id: key_id_of_certificate(agent.signing_certificate)
@@ -91,6 +97,7 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
     about = _About()
     for page in decisions.read_targets(task.vault, decision):
         about.add(task, page, decision.purpose)
+    require_agent(task.params["agent"], about.names)
     names = (paths.decision_approval(decision_id, agent_id, 1) for agent_id in about.agents)
     approvals = {path.split("/")[3]: [canonical.encode(content)] for path, content in task.vault.read(names).items()}
     relay = {"envelope": canonical.encode(envelope), "agents": about.agents, "approvals": approvals}

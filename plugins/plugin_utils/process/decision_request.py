@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
@@ -20,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     decisions,
     destroyed_archives,
     handovers,
+    key_summary,
     layer_coverage,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
@@ -63,6 +63,7 @@ def run(task: ControllerTask) -> dict:
         "decision_id": None if task.check_mode else decision_id,
         "key_count": len(targets),
         "key_owners": owners,
+        "summary": key_summary.summarize(task.vault, dict.fromkeys(key_ids, purpose)),
         "warnings": warnings,
     }
 
@@ -98,11 +99,7 @@ def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
     named, owner = task.params["keys"], task.params["key_owner"]
     if task.params["purpose"] == "protect" and not named and not owner:
         return _list_open(task.vault), []
-    if bool(named) == bool(owner):
-        raise OptionError("keys: give either keys or key_owner, which means all keys of that owner")
-    key_ids = sorted({check_id(key_id, "keys") for key_id in named or key_history.read(task.vault, owner).revisions})
-    if not key_ids:
-        raise ObjectNotFound(f"key_owner: the vault has no key of {owner!r}")
+    key_ids = sorted(key_history.choose_keys(task.vault, named, owner))
     reasons = _find_reasons_against(task, key_ids)
     chosen = [key_id for key_id in key_ids if key_id not in reasons]
     left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]

@@ -16,14 +16,20 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Decision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, open_messages, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 PAYLOAD_TYPE = "application/vnd.keyops.destruction.v1+json"
-_VERSION = "keyops-destruction/1"
+_VERSION = "keyops-destruction/2"
 _COPIES = ("deposit", "migrate", "merge")
+_NOTE = (
+    "The sealed keys and the agents' stored shares were destroyed. Records (public keys, certificates, owners and "
+    "locations), requests, decisions, holds, freezes and the event log remain. So do the listed statements, in which "
+    "agents released or handed over encrypted shares; these decrypt nothing without a copy of the sealed key."
+)
 _BACKUPS = "backups and snapshots of the vault, which it does not know of, and the keys on their hosts"
 
 
@@ -38,6 +44,8 @@ def prepare(task: ControllerTask) -> Any:
         return None
     if not params["signing_key"] or not os.path.isabs(params["certificate"]):
         raise OptionError("certificate: is an absolute path, and needs a signing_key")
+    if not os.access(os.path.dirname(params["certificate"]), os.W_OK | os.X_OK):
+        raise OptionError(f"certificate: the directory of {params['certificate']} is missing or not writable")
     if os.path.exists(params["certificate"]) and _read_existing(task).get("decision_id") != params["decision_id"]:
         raise OptionError(f"certificate: {params['certificate']} exists and is about something else; name another file")
     return read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
@@ -57,6 +65,8 @@ def write(task: ControllerTask, decision: Decision, rows: list[dict], signing_ke
             "log_head": {"number": log.head.number, "digest": log.head.digest},
         },
         "keys": keys,
+        "remaining": _list_remaining(task.vault, [row["key_id"] for row in gone]),
+        "note": _NOTE,
         "copies": [
             {"time": event.time, "action": event.action, "detail": event.detail}
             for event in log.events
@@ -66,6 +76,18 @@ def write(task: ControllerTask, decision: Decision, rows: list[dict], signing_ke
     }
     content = dsse.sign(canonical.dumps(value), PAYLOAD_TYPE, signing_key)
     _files.replace_all([_files.NewFile(task.params["certificate"], content, mode=0o644)])
+
+
+def _list_remaining(vault: Vault, key_ids: list[str]) -> list[dict]:
+    holding = open_messages.find_holding(vault, set(key_ids))
+    return [
+        {
+            "key_id": key_id,
+            "records": [paths.record(key_id, number + 1) for number in range(len(series))],
+            "encrypted_shares": sorted(holding.get(key_id, ())),
+        }
+        for key_id, series in records.walk(vault, key_ids).items()
+    ]
 
 
 def _read_existing(task: ControllerTask) -> dict:

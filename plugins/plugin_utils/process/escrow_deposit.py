@@ -36,7 +36,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.deposit_receipt import list_lacking
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import ArchivedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import (
+    CONDEMNED,
+    DESTROYED,
+    ArchivedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.explanations import name_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
@@ -143,7 +147,11 @@ def _remove(path: str) -> None:
 
 def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
     """The keys that were archived to the group, and a warning about the others. Destroyed keys are neither."""
-    archived = [found.key for found in survey.keys.values() if found.key.revisions and not found.key.is_destroyed]
+    archived = [
+        found.key
+        for found in survey.keys.values()
+        if found.key.revisions and found.obstacle not in (DESTROYED, CONDEMNED)
+    ]
     keys = [key for key in archived if _list_revisions(key, group)]
     if not keys:
         names = {each.name for key in archived for item in key.revisions for each in item.groups}

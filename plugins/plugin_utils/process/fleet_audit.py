@@ -64,9 +64,7 @@ def _keep(task: ControllerTask, folder: str, outcome: dict, expected: list[Head]
     heads = None
     if outcome["vault"] is not None:
         last = Head(**outcome["vault"]["head"])
-        # One by one: two heads may have the same number.
-        missed = {head for head in expected if event_log.find_lost(task.vault, [head])}
-        heads = audit_files.KeptHeads(last, tuple(sorted(missed, key=lambda head: (head.number, head.digest))))
+        heads = audit_files.KeptHeads(last, tuple(event_log.find_lost(task.vault, expected)))
     for path in (folder, f"{folder}/{audit_files.HISTORY}"):
         audit_files.make_folder(path)
     audit_files.write_files(audit_files.make_outcome_files(folder, outcome, heads))

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import signing_response
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import signing_response, task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.status import status_data
 
@@ -106,6 +106,7 @@ def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:
         read_certificates(params["log_signing_certificates"], "log_signing_certificates"),
         params["recovery_groups"],
     )
+    task_events.remember_head(task, Head(*seen.head))
     return replace(seen, belongs=places.find_everywhere(task.vault, [host.name for host in hosts]))
 
 

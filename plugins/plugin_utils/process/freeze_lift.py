@@ -20,11 +20,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, freezes, handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import require_own_machine
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.own_machine import (
+    require_agent,
+    require_own_machine,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_contents import (
     add_warnings,
     describe_problems,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest_stored
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 #: Signed lifts by agent ID.
@@ -44,9 +48,14 @@ def _lift(task: ControllerTask) -> dict:
         require_own_machine(task, "freeze_lift")
         contents = freezes.read_contents(task.vault, [key_id])[key_id]
         if not contents:
-            raise ObjectNotFound(f"key {key_id} is not frozen in this vault")
+            raise ObjectNotFound(
+                f"key {key_id} is not frozen in this vault{suggest_stored(task.vault, 'records/', key_id)}"
+            )
         revisions = records.walk(task.vault, [key_id])[key_id]
         sound = [revision for revision in revisions if isinstance(revision, Record)]
+        require_agent(
+            task.params["agent"], {agent.name for item in sound for group in item.groups for agent in group.agents}
+        )
         lifts = _read_lifts(task.vault, key_id, freeze_id, sound)
         head = event_log.read_head(task.vault)
         relay = {

@@ -12,9 +12,10 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RequestExpired
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import (
@@ -25,11 +26,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decisio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     decisions,
     destroyed_archives,
+    key_summary,
+    known_heads,
     records,
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import destruction_certificate, task_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
+    bare_shares,
+    destruction_certificate,
+    task_events,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 
 def run(task: ControllerTask) -> dict:
@@ -39,20 +48,58 @@ def run(task: ControllerTask) -> dict:
     purpose = task.params["purpose"]
     if decision.purpose != purpose:
         raise OptionError(f"decision_id: this decision is about {decision.purpose}, and purpose is {purpose}")
-    decision_statement.require_open(decision)
-    if purpose == "protect":
-        # Not at the top: few archives have post-quantum layers.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import bare_shares
-
-        return bare_shares.destroy(task, decision_id, decision)
-    signing_key = destruction_certificate.prepare(task)
-    results = [
-        row
-        for page in decisions.read_targets(task.vault, decision)
-        for row in _destroy(task, decision_id, page, decision)
-    ]
+    _require_current(task)
+    pages = _choose_targets(task.vault, decision_id, decision)
+    signing_key = destruction_certificate.prepare(task) if purpose == "destroy" else None
+    with contextlib.nullcontext() if task.check_mode else task.vault.destroying():
+        if purpose == "protect":
+            result = bare_shares.destroy(task, decision_id, decision)
+        else:
+            rows = [row for page in pages for row in _destroy(task, decision_id, page, decision)]
+            result = _describe(task, [*rows, *_list_expired(task.vault, decision, rows)])
     if signing_key and not task.check_mode:
-        destruction_certificate.write(task, decision, results, signing_key)
+        destruction_certificate.write(task, decision, result["results"], signing_key)
+    would = "would be " if task.check_mode else ""
+    states = {row["key_id"]: (would if row["changed"] else "") + row["state"] for row in result["results"]}
+    return {**result, "summary": key_summary.summarize(task.vault, states)}
+
+
+def _require_current(task: ControllerTask) -> None:
+    """Raise VaultRolledBack if the vault may lack a later hold."""
+    expected = task.params["expected_heads"]
+    heads = [Head(item["number"], check_id(item["digest"], "expected_heads")) for item in expected]
+    known_heads.require_current(task.vault, heads)
+
+
+def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[list[Target]]:
+    """All pages. Once the decision has expired, only the keys whose destruction has begun under it.
+
+    Raises:
+        RequestExpired: there are none.
+    """
+    pages = list(decisions.read_targets(vault, decision))
+    try:
+        decision_statement.require_open(decision)
+    except RequestExpired:
+        marks = destroyed_archives.read_marks(vault, (target.key_id for page in pages for target in page))
+        pages = [[target for target in page if marks.get(target.key_id) == decision_id] for page in pages]
+        if decision.purpose != "destroy" or not any(pages):
+            raise
+    return pages
+
+
+def _list_expired(vault: Vault, decision: Decision, rows: Sequence[dict]) -> list[dict]:
+    """Rows for the targets that ``_choose_targets`` has left out."""
+    done = {row["key_id"] for row in rows}
+    return [
+        {"key_id": target.key_id, "key_owner": target.key_owner, "changed": False, "state": "expired", "missing": ""}
+        for page in decisions.read_targets(vault, decision)
+        for target in page
+        if target.key_id not in done
+    ]
+
+
+def _describe(task: ControllerTask, results: list[dict]) -> dict:
     kept = [f"{row['key_id'][:16]}... ({row['state']})" for row in results if row["state"] not in ("destroyed", "gone")]
     warnings = [f"{len(kept)} keys were not destroyed: {', '.join(kept[:20])}"] if kept else []
     missing = dict.fromkeys(row["missing"] for row in results if row["missing"])
@@ -66,7 +113,7 @@ def run(task: ControllerTask) -> dict:
 
 def _destroy(task: ControllerTask, decision_id: str, page: list[Target], decision: Decision) -> list[dict]:
     present = decisions.read_present(task.vault, [target.key_id for target in page])
-    quorum = decisions.read_quorum(task.vault, decision_id, decision.purpose, present)
+    quorum = decisions.read_quorum(task.vault, decision_id, decision, present)
     states = {target.key_id: _judge(target, present[target.key_id], quorum) for target in page}
     condemned = [target for target in page if states[target.key_id] == "destroyed"]
     held = _find_held(task, condemned)
@@ -112,6 +159,7 @@ def _find_held(task: ControllerTask, targets: Sequence[Target]) -> set[str]:
 
 
 def _judge(target: Target, present: list[Record], quorum: Quorum) -> str:
-    if tuple(sorted({revision.sealed_key for revision in present})) != target.sealed_keys:
+    # A restored backup may have fewer sealed keys than the agents have decided to destroy.
+    if not {revision.sealed_key for revision in present} <= set(target.sealed_keys):
         return "archived anew"
     return "destroyed" if quorum.has_decided(present) else "not approved"

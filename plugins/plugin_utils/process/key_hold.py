@@ -15,36 +15,39 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     QuorumNotReached,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, destroyed_archives, key_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import key_history, task_events
 
 
 def run(task: ControllerTask) -> dict:
     """Place holds, or lift them."""
-    return _lift(task) if task.params["state"] == "absent" else _place(task)
+    is_release = task.params["state"] == "absent"
+    result = _lift(task) if is_release else _place(task)
+    done, same = ("released", "has no hold") if is_release else ("held", "already held")
+    done = f"would be {done}" if task.check_mode else done
+    states = {row["key_id"]: done if row["changed"] else same for row in result["results"]}
+    return {**result, "summary": key_summary.summarize(task.vault, states)}
 
 
 def _place(task: ControllerTask) -> dict:
     params = task.params
-    if bool(params["keys"]) == bool(params["key_owner"]) or not params["reason"]:
-        raise OptionError("keys: give either keys or key_owner, which means all keys of that owner; and a reason")
-    key_ids = [check_id(key_id, "keys") for key_id in params["keys"] or ()]
-    if key_ids:
-        destroyed_archives.require_none(task.vault, key_ids)
-    else:
-        owned = key_history.read(task.vault, params["key_owner"]).revisions
-        gone = destroyed_archives.find(task.vault, owned)
-        key_ids = [key_id for key_id in owned if key_id not in gone]
+    if not params["reason"]:
+        raise OptionError("reason: is required to place a hold")
+    chosen = key_history.choose_keys(task.vault, params["keys"], params["key_owner"])
+    gone = destroyed_archives.find(task.vault, chosen)
+    destroyed_archives.refuse(gone if params["keys"] else ())
+    key_ids = [key_id for key_id in chosen if key_id not in gone]
     if not key_ids:
-        raise ObjectNotFound(f"key_owner: the vault has no key of {params['key_owner']!r}")
+        raise ObjectNotFound(f"key_owner: all keys of {params['key_owner']!r} were destroyed")
     held = decisions.find_held(task.vault, key_ids)
     new = [key_id for key_id in key_ids if params["reason"] not in held.get(key_id, ())]
     if new and not task.check_mode:
         task_events.write(task, "hold", "success", [(key_id, "") for key_id in new], params["reason"])
         decisions.add_hold(task.vault, new, params["reason"])
         _look_for_destroyers(task, [key_id for key_id in new if key_id not in held])
-    return {"changed": bool(new), "results": [{"key_id": key_id, "changed": key_id in new} for key_id in key_ids]}
+    added = set(new)
+    return {"changed": bool(new), "results": [{"key_id": key_id, "changed": key_id in added} for key_id in key_ids]}
 
 
 def _look_for_destroyers(task: ControllerTask, key_ids: Sequence[str]) -> None:
@@ -64,11 +67,16 @@ def _lift(task: ControllerTask) -> dict:
     results = []
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
-        for target in page:
-            if target.key_id in held and not decisions.is_lifted(task.vault, target.key_id, decision_id, target.holds):
+        present, series = decisions.read_present(task.vault, held), decisions.read_holds(task.vault, held)
+        quorum = decisions.read_quorum(task.vault, decision_id, decision, present)
+        for target in (target for target in page if target.key_id in held):
+            if len(series[target.key_id]) != target.holds:
                 raise QuorumNotReached(
-                    f"key {target.key_id[:16]}...: not enough of its agents have approved the decision"
+                    f"key {target.key_id[:16]}... has got a hold since the agents were asked; ask for a new decision"
                 )
+            if not quorum.has_decided(present[target.key_id]):
+                missing = quorum.describe_missing(present[target.key_id])
+                raise QuorumNotReached(f"key {target.key_id[:16]}...: {missing} must run the playbook approve_decision")
         if held and not task.check_mode:
             task_events.write(
                 task, "lift_hold", "success", [(key_id, "") for key_id in held], f"decision {decision_id}"

@@ -16,7 +16,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
     approving_agents,
@@ -45,7 +45,7 @@ def run(task: ControllerTask) -> dict:
         task_events.write(task, "recover", "success", back, f"request {request_id}")
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call("close", keys=items)
-    result = vault_contents.add_warnings(reply.raw, [*known.problems, *unread])
+    result = vault_contents.add_warnings(reply.raw, [*known.problems, *unread, *known_heads.list_warnings(task.vault)])
     _require_all_back(task, reply.results, result)
     return result
 

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_ce
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Event, Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 
 
 def run(task: ControllerTask) -> dict:
@@ -31,6 +32,7 @@ def run(task: ControllerTask) -> dict:
         raise OptionError("since: the first event has the number 1")
     certificates = read_certificates(task.params["signing_certificates"], "signing_certificates")
     report = event_log.verify(task.vault, _read_heads(task.params["expected_heads"]), certificates, since)
+    task_events.remember_head(task, report.head)
     known = {mark.lower() for mark in task.params["known_problems"]}
     problems = [{**asdict(problem), "known": problem.mark in known} for problem in report.problems]
     new = [problem for problem in problems if not problem["known"]]

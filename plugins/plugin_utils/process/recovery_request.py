@@ -23,7 +23,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import destroyed_archives, freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
+    decisions,
+    destroyed_archives,
+    freezes,
+    known_heads,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
@@ -64,7 +70,7 @@ def run(task: ControllerTask) -> dict:
             history = key_history.read(task.vault, task.params["key_owner"])
             known = _read(task.vault, history.revisions, history.revisions)
             key_ids, warnings = choose_keys(
-                task.params["key_owner"], history, known.frozen, destroyed_archives.find(task.vault, history.revisions)
+                task.params["key_owner"], history, known.frozen, _find_destroyed(task.vault, history.revisions)
             )
         items = [{"key_id": key_id, "key": None, "pin": None} for key_id in key_ids]
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
@@ -72,13 +78,23 @@ def run(task: ControllerTask) -> dict:
         raise OptionError("keys: there is nothing to ask for; the vault has no archive of what was named")
     with task_events.refusals_recorded(task, "request", key_ids):
         known = known or _read(task.vault, key_ids, records.walk(task.vault, key_ids))
+        records.require_known(
+            task.vault, {key_id: known.revisions[key_id] for key_id in key_ids if key_id not in known.frozen}, "keys"
+        )
         require_archived(key_ids, task.params["key_owner"], known)
-        destroyed_archives.require_none(task.vault, key_ids)
+        destroyed_archives.refuse(_find_destroyed(task.vault, key_ids))
         layer_key, without_layer = layered_approvals.make_key(task.vault, known.revisions)
         reply = task.call("request", {"host": task.host, "post_quantum_key": layer_key}, keys=items)
+    warnings += known_heads.list_warnings(task.vault)
     problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, "warnings": [*(reply.raw.get("warnings") or []), *without_layer, *warnings, *problems]}
     return result if task.check_mode or not reply.relay else _write(task, key_ids, reply.relay["envelope"], result)
+
+
+def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
+    """With those whose destruction is unfinished, or was undone by a restored backup."""
+    marked = destroyed_archives.find_marked(vault, key_ids)
+    return destroyed_archives.find(vault, marked).union(decisions.find_condemned(vault, marked))
 
 
 def _read(vault: Vault, key_ids: Iterable[str], revisions: Walked) -> ArchivedKeys:
@@ -97,7 +113,7 @@ def choose_keys(
         FrozenRefused: all are frozen, or were destroyed.
     """
     if not history.revisions:
-        raise ObjectNotFound(f"the vault has no key of {key_owner!r}: look the owner up with key_archive_info")
+        raise ObjectNotFound(history.explain_unknown(key_owner))
     left_out = [f"key {key_id} is frozen and was not asked for: {frozen[key_id]}" for key_id in sorted(frozen)]
     left_out += [f"key {key_id} was destroyed by a decision of its agents" for key_id in sorted(destroyed)]
     named, more = history.unknown[:_MOST_UNKNOWN], len(history.unknown) - _MOST_UNKNOWN

@@ -21,7 +21,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest, check_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format, event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
     approving_agents,
@@ -56,7 +56,9 @@ def decrypt(task: ControllerTask, request_id: str) -> dict:
         task_events.write(task, "recover_data", "success", used, detail)
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call("close")
-    return vault_contents.add_warnings(reply.raw, [*warnings, *known.problems, *unread])
+    return vault_contents.add_warnings(
+        reply.raw, [*warnings, *known.problems, *unread, *known_heads.list_warnings(task.vault)]
+    )
 
 
 def _compare_with_log(vault: Vault, request_id: str, outcome: dict) -> list[str]:

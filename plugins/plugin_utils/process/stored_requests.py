@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest_stored
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 
@@ -32,7 +33,8 @@ def read(vault: Vault, request_id: str) -> bytes:
     """The signed request, unverified; raises ObjectNotFound when there is none."""
     objects = vault.read([paths.request(request_id)])
     if not objects:
-        raise ObjectNotFound(f"{_explain_missing(vault)}: compare the ID {request_id} with what the owner's host shows")
+        cause = _explain_missing(vault) + suggest_stored(vault, "requests/", request_id)
+        raise ObjectNotFound(f"{cause}: compare the ID {request_id} with what the owner's host shows")
     return objects[paths.request(request_id)]
 
 

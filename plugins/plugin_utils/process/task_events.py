@@ -10,9 +10,14 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, RecoveryError, Refusal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyopsError,
+    RecoveryError,
+    Refusal,
+    StateError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostFailed
 
 
@@ -33,7 +38,7 @@ def write(
             event has no control characters, whoever wrote them.
         new_keys: a vault that went on elsewhere refuses the event (``VaultMoved``).
     """
-    return event_log.append(
+    head = event_log.append(
         task.vault,
         action=action,
         outcome=outcome,
@@ -44,6 +49,17 @@ def write(
         signing_key=task.log_signing_key,
         new_keys=new_keys,
     )
+    remember_head(task, head, binds_copies=action in ("hold", "destroy"))
+    return head
+
+
+def remember_head(task: ControllerTask, head: event_log.Head, binds_copies: bool = False) -> None:
+    """Keep a head outside the vault. Work that is done does not fail for want of a state directory."""
+    if not task.check_mode:
+        try:
+            known_heads.remember(task.vault, head, binds_copies)
+        except StateError as error:
+            task.warn(str(error))
 
 
 @contextmanager

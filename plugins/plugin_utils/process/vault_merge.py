@@ -7,7 +7,8 @@
 A statement is taken when its name ends with the ID of an agent, and that agent has signed it. Where the vault has
 another one of the same number, it gets the next free number. What was destroyed by a decision since does not come back.
 Whoever reads statements verifies what they say, as ever.
-The events that only the copy has are kept, too (merged_log.py).
+The events that only the copy has are kept, too (merged_log.py), and so are its holds and destruction marks
+(merged_retention.py).
 """
 
 from __future__ import annotations
@@ -24,12 +25,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     event_log,
     handovers,
+    key_summary,
+    known_heads,
     merged_log,
+    merged_retention,
     thinned_series,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.named import naming_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
 #: Where agents write.
@@ -47,34 +52,82 @@ class _Agent:
 
 
 def run(task: ControllerTask) -> dict:
-    """Add the statements that the vault does not have."""
-    if not os.path.isabs(task.params["copy"]):
+    """Merge a copy; then accept a rollback, if the task says so and nothing was rejected."""
+    path, reason = task.params["copy"], task.params["accept_rollback"]
+    if not path and not reason:
+        raise OptionError("copy: is required, unless accept_rollback is given")
+    if path and not os.path.isabs(path):
         raise OptionError("copy: is not an absolute path")
+    result: dict = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
+    if path:
+        with naming_option("copy"):
+            copy = open_vault({"backend": "sqlite", "path": path}, check_mode=True, make=False)
+        with copy:
+            result = _merge(task, copy)
+    if reason and not result["rejected"]:
+        is_accepted = _accept_rollback(task, reason)
+        outcome = f"The rollback {'would be' if task.check_mode else 'was'} accepted."
+        summary = [*result["summary"], outcome if is_accepted else "There is no rollback to accept."]
+        return {**result, "changed": result["changed"] or is_accepted, "summary": summary}
+    return {**result, "warnings": [*result["warnings"], *known_heads.list_warnings(task.vault)]}
+
+
+def _accept_rollback(task: ControllerTask, reason: str) -> bool:
+    lost = known_heads.find_lost(task.vault)
+    if lost and not task.check_mode:
+        detail = f"the log had event {lost[-1].number}, {lost[-1].digest}: {reason}"
+        task_events.write(task, "accept_rollback", "success", detail=detail)
+        known_heads.forget(task.vault, lost)
+    return bool(lost)
+
+
+def _merge(task: ControllerTask, copy: Vault) -> dict:
     agents = _list_agents(task)
-    with open_vault({"backend": "sqlite", "path": task.params["copy"]}, check_mode=True) as copy:
-        new, strange, destroyed = _find_new(copy, task.vault, agents)
-        counted = Counter(path.split("/")[-2] for path in new)
-        log = merged_log.read_own(copy, task.vault)
-        if (new or log) and not task.check_mode:
-            # The event comes first, as with an approval.
-            names = ", ".join(f"{agents[agent_id].name} ({number})" for agent_id, number in sorted(counted.items()))
-            head = event_log.read_head(copy)
-            detail = f"statements of {names or 'nobody'}, from a copy whose log had event {head.number}, {head.digest}"
-            task_events.write(task, "merge", "success", detail=detail)
-            task.vault.create(log)
-            for path in new:
-                thinned_series.add(task.vault, _name_series(path), copy.read([path])[path])
+    new, strange, destroyed = _find_new(copy, task.vault, agents)
+    retention = merged_retention.read_missing(copy, task.vault)
+    states = dict.fromkeys(sorted(retention.held), "holds from the copy")
+    states.update({key_id: f"marked as destroyed by decision {name}" for key_id, name in retention.marked.items()})
+    counted = Counter(path.split("/")[-2] for path in new)
+    log = merged_log.read_own(copy, task.vault)
+    if (new or log or states) and not task.check_mode:
+        # The event comes first, as with an approval.
+        names = ", ".join(f"{agents[agent_id].name} ({number})" for agent_id, number in sorted(counted.items()))
+        head = event_log.read_head(copy)
+        detail = f"statements of {names or 'nobody'}, from a copy whose log had event {head.number}, {head.digest}"
+        written = task_events.write(task, "merge", "success", states.items(), detail)
+        task_events.remember_head(task, written, binds_copies=bool(states))
+        task.vault.create(log)
+        for path in new:
+            thinned_series.add(task.vault, _name_series(path), copy.read([path])[path])
+        task.vault.create(retention.objects)
     results = [
         {"agent": agents[agent_id].name, "agent_id": agent_id, "statements": number}
         for agent_id, number in sorted(counted.items(), key=lambda item: (agents[item[0]].name, item[0]))
     ]
-    warnings = []
+    return {
+        **{"changed": bool(new or log or states), "results": results, "rejected": [*strange, *retention.rejected]},
+        "summary": key_summary.summarize(copy, states),
+        "warnings": list(_list_warnings(copy, task.vault, strange, destroyed, retention)),
+    }
+
+
+def _list_warnings(
+    copy: Vault, vault: Vault, strange: list[str], destroyed: int, retention: merged_retention.Retention
+) -> Iterator[str]:
     if strange:
         text = f"{len(strange)} statements were not taken, such as {strange[0]}: no known agent has signed them"
-        warnings.append(f"{text}. A successor must stand in recovery_groups")
+        yield f"{text}. A successor must stand in recovery_groups"
     if destroyed:
-        warnings.append(f"{destroyed} statements were left out: a decision has destroyed them in the vault")
-    return {"changed": bool(new or log), "results": results, "warnings": warnings}
+        yield f"{destroyed} statements were left out: a decision has destroyed them in the vault"
+    for decision_id in sorted(set(retention.marked.values())):
+        yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
+    if newer := sorted(
+        {*copy.list("records/"), *copy.list("freezes/")} - {*vault.list("records/"), *vault.list("freezes/")}
+    ):
+        yield (
+            f"{len(newer)} record(s) or freeze(s) are only in the copy and are not merged, such as {newer[0]}; keep "
+            "the copy, and run the playbooks archive and audit"
+        )
 
 
 def _name_series(path: str) -> str:

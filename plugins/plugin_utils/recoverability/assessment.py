@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.freezes import Fr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.roster import Agent, Roster
 
 #: Why a key is not recoverable.
-DESTROYED, FROZEN, DAMAGED, NO_QUORUM = "destroyed", "frozen", "damaged", "no_quorum"
+DESTROYED, CONDEMNED, FROZEN, DAMAGED, NO_QUORUM = "destroyed", "condemned", "frozen", "damaged", "no_quorum"
 #: Why a recoverable key is at risk.
 NO_MARGIN, UNPROVEN = "no_margin", "unproven"
 #: A key in a deposit: with its newest revision; with an older one; not decryptable by today's agents; not there.
@@ -39,6 +39,7 @@ class ArchivedKey:
         revisions: the valid ones, oldest first; empty if there is none.
         missing: paths of sealed keys and shares that these name, and that are absent or damaged.
         holds: reasons of the holds that are in force.
+        condemned_by: the decision by which its destruction has begun, if that is not finished.
     """
 
     key_id: str
@@ -47,6 +48,7 @@ class ArchivedKey:
     freeze: Frozen | None = None
     holds: tuple[str, ...] = ()
     is_destroyed: bool = False
+    condemned_by: str | None = None
 
     def is_without_host(self, hosts: Collection[str]) -> bool:
         """Whether it is still archived, and from none of these hosts."""
@@ -113,8 +115,8 @@ class Recoverability:
 
 def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -> Recoverability:
     """Evaluate one key against today's agents."""
-    if key.is_destroyed:
-        return Recoverability(key, DESTROYED, (), (), {})
+    if key.is_destroyed or key.condemned_by:
+        return Recoverability(key, DESTROYED if key.is_destroyed else CONDEMNED, (), (), {})
     routes = list(_list_routes(key, roster))
     usable = [route for route in routes if key.freeze is None or route.revision.number in key.freeze.lifted_for]
     if len(usable) > 1:

@@ -39,6 +39,9 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
     """Of a key that is not recoverable. Keys with the same problem get the same words."""
     if found.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", "")
+    if found.obstacle == assessment.CONDEMNED:
+        remedy = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={found.key.condemned_by}."
+        return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if found.obstacle == assessment.DAMAGED:
         what = "the sealed key or too many shares are missing or damaged" if found.key.revisions else "no valid record"
         return Cause(what, f"Restore the vault from a backup. {_REARCHIVE}")

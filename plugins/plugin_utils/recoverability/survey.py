@@ -96,6 +96,7 @@ class _Reader:
         frozen = freezes.find_frozen(self._vault, self._frozen(chunk), walked)
         held = self._find_held(self._held(chunk))
         destroyed = destroyed_archives.find(self._vault, self._marked(chunk))
+        condemned = decisions.find_condemned(self._vault, set(self._marked(chunk)) - destroyed)
         for key_id, names in chunk.items():
             if len(valid[key_id]) < len(names):
                 self.invalid += [item for item in walked[key_id] if not isinstance(item, Record)]
@@ -107,6 +108,7 @@ class _Reader:
                 freeze=frozen.get(key_id),
                 holds=tuple(held.get(key_id, ())),
                 is_destroyed=key_id in destroyed,
+                condemned_by=condemned.get(key_id),
             )
 
     def _find_held(self, key_ids: Collection[str]) -> Mapping[str, list[str]]:

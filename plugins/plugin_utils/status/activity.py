@@ -170,7 +170,7 @@ def _describe_decision(
     if not remaining:
         return
     present = decisions.read_present(vault, [found.key.key_id for found in remaining])
-    quorum = decisions.read_quorum(vault, decision_id, decision.purpose, present)
+    quorum = decisions.read_quorum(vault, decision_id, decision, present)
     votes = _Votes(survey.roster, decision.requester_certificate)
     for revision in (revision for revisions in present.values() for revision in revisions):
         votes.count([revision], quorum.has_approved)  # a decision needs a quorum for every revision

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import (
@@ -76,7 +77,9 @@ def list_causes(found: Recoverability, roster: Roster) -> list[str]:
 
 
 def _explain_stale(vault: Vault) -> str | None:
-    return None
+    if move := event_log.find_move(vault):
+        return f"the vault was migrated to {move.destination}; set keyops_vault to that one"
+    return next(iter(known_heads.list_warnings(vault)), None)
 
 
 def _list_holders(found: Recoverability) -> set[str]:

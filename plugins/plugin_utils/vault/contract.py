@@ -21,7 +21,8 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from types import TracebackType
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
@@ -109,6 +110,11 @@ class Vault(ABC):
         checked = _checked(paths)
         if checked:
             self._destroy(checked)
+
+    @contextmanager
+    def destroying(self) -> Iterator[None]:
+        """For a block that destroys objects: raises VaultError before it if they could not be erased afterwards."""
+        yield
 
     def require_writable(self) -> None:
         """Raise VaultError when nothing can be written here: for who changes a host first, and then writes.

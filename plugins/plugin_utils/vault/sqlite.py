@@ -44,6 +44,9 @@ SCHEMA_VERSION = 1
 
 #: Seconds to wait for other writers before giving up.
 PATIENCE = 120.0
+#: Seconds to wait for others to close the file before a destruction is refused.
+READER_PATIENCE = 5.0
+_NOT_ERASED = "the objects were deleted, but their bytes are not erased yet"
 
 #: Bytes of the write-ahead log at which a writer that is alone writes it back before it goes on. Names are digests:
 #: among a million, each new one changes another page of the index. The longer the log, the more of its pages replace
@@ -99,7 +102,7 @@ class SqliteVault(Vault):
         self._path = path
         self._process = os.getpid()
         self._writable = writable
-        self._has_readme = False
+        self._has_readme = self._is_destroying = False
         try:
             # mode=rw: never make a file here; sqlite_file.make does it with the right mode.
             self._connection = sqlite3.connect(
@@ -167,8 +170,32 @@ class SqliteVault(Vault):
 
         self._refuse_unless_writable()
         self._run(work)
-        # Deleted content is overwritten with zeros (secure_delete); what the write-ahead log still holds goes here.
-        self._run(_write_log_back)
+        if not self._is_destroying:
+            self._erase_log(PATIENCE, _NOT_ERASED)
+
+    @contextmanager
+    def destroying(self) -> Iterator[None]:
+        """As in the contract. The log is erased once, at the end: a reader who comes later interrupts nothing."""
+        self._refuse_unless_writable()
+        self._erase_log(READER_PATIENCE, "nothing was destroyed")
+        self._is_destroying = True
+        try:
+            yield
+        finally:
+            self._is_destroying = False
+        self._erase_log(PATIENCE, _NOT_ERASED)
+
+    def _erase_log(self, patience: float, outcome: str) -> None:
+        """Deleted content is overwritten with zeros (secure_delete) once the write-ahead log is written back."""
+        try:
+            self._run(_write_log_back, patience)
+        except VaultUnavailable as error:
+            if "lock" not in str(error.__cause__):
+                raise
+            raise VaultUnavailable(
+                f"vault.path: another process has {self._path} open, so {outcome}; close it (a sqlite3 shell, a backup "
+                "or another play) and run again"
+            ) from error
 
     def _shorten_log(self) -> None:
         """Write a long log back if nobody else has the file open; otherwise whoever closes it last does."""
@@ -233,11 +260,11 @@ class SqliteVault(Vault):
         if not self._writable:
             raise VaultReadOnly(f"the vault {self._path} was opened for reading only (check mode)")
 
-    def _run(self, work: Callable[[sqlite3.Connection], _Result]) -> _Result:
+    def _run(self, work: Callable[[sqlite3.Connection], _Result], patience: float | None = None) -> _Result:
         """The result of ``work``, which is done again from its start while other processes hold the lock."""
         if os.getpid() != self._process:
             raise VaultError("a vault cannot be carried into another process; open it there")
-        deadline, pause = time.monotonic() + PATIENCE, 0.001
+        deadline, pause = time.monotonic() + (patience or PATIENCE), 0.001
         while True:
             try:
                 return work(self._connection)

@@ -34,7 +34,7 @@ from hypothesis.stateful import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 
 HOSTS = st.sampled_from(["mail1", "mail2"])
-#: What a new recovery of a key without freezes does not depend on.
+#: What a new recovery of a key without freezes and marks does not depend on.
 UNREAD = ("events/", "decisions/", "approvals/", "holds/", "deposits/", "places/")
 CANDIDATES = {"office": ["anna", "ben", "carl", "dora", "emil", "again/carl"], "notary": ["nina", "otto", "pia"]}
 
@@ -68,8 +68,8 @@ class Life(RuleBasedStateMachine):
         super().__init__()
         self.run, self.people, self.reached = run, run.people, run.reached
         self.dropped, self.held = set(), set()
-        self.procedures, self.decisions = [], []
-        self.backup = self.newer = self.received = None
+        self.procedures, self.decisions, self.newer = [], [], []
+        self.backup = self.received = None
 
     def attempt(self, name, step, *arguments, **options):
         """A step may be refused. Any other exception fails the test."""
@@ -191,14 +191,17 @@ class Life(RuleBasedStateMachine):
 
     @rule()
     def restore(self):
-        self.newer = self.copy(self.firm.path)
+        self.newer.append(self.copy(self.firm.path))
         shutil.copy(self.backup[0], self.firm.path)
         self.received = self.backup[1]
 
     @rule()
     def merge(self):
-        options = {"copy": str(self.newer or self.backup[0]), "recovery_groups": self.firm.groups()}
-        self.attempt("merge", self.firm.controller.run, "vault_merge", **options)
+        """The officer merges what the restores have replaced, and then accepts the rollback."""
+        merge = partial(self.firm.controller.run, "vault_merge", recovery_groups=self.firm.groups())
+        self.newer = [path for path in self.newer if not self.attempt("merge", merge, copy=str(path))]
+        if not self.newer:
+            self.attempt("accept", merge, accept_rollback="a test")
 
     @rule(data=st.data())
     def destroy_around_a_restore(self, data):
@@ -227,7 +230,8 @@ class Life(RuleBasedStateMachine):
         """A recovery is repeated unless the agents and all objects that it reads are the same."""
         with contextlib.closing(sqlite3.connect(vault)) as connection:
             objects = connection.execute("SELECT path, content FROM object").fetchall()
-        objects = [(path, content) for path, content in objects if not path.startswith(UNREAD)]
+        unread = "events/" if any(path.startswith("destroyed/") for path, dummy in objects) else UNREAD
+        objects = [(path, content) for path, content in objects if not path.startswith(unread)]
         state = (hashlib.sha256(b"".join(path.encode() + content for path, content in objects)).digest(), host, *agents)
         if state not in self.run.recovered:
             self.reached["real recoveries"] += 1
