@@ -34,4 +34,4 @@ def test_deposit_verify_and_keep_the_receipt(tmp_path: Path) -> None:
     output = controller.playbook(host, "verify_deposit", {**variables, **verifying})
     assert "The deposit is whole: 1 key(s) of mail1" in " ".join(output.split())
     keeping = {**receipt, "keyops_deposit_receipt_certificate": str(tmp_path / "agency.pem")}
-    assert "Archived since: none." in " ".join(controller.playbook(host, "deposit", keeping).split())
+    assert "Archived or changed since: none." in " ".join(controller.playbook(host, "deposit", keeping).split())

@@ -337,7 +337,8 @@ def test_of_a_copy_only_what_known_agents_signed_is_taken(office):
         vault.create({f"approvals/handover/{'0' * 64}/{'1' * 64}/1": b"{}", f"records/{'0' * 64}/1": b"{}"})
     merged = office.scene.machine("controller").run("vault_merge", copy=str(copy))
     assert [row["agent"] for row in merged["results"]] == [first.name]
-    assert len(merged["warnings"]) == 1 and "2 statements" in merged["warnings"][0]
+    statements, records_left = merged["warnings"]
+    assert len(merged["rejected"]) == 2 and "2 statements" in statements and "1 record(s)" in records_left
 
 
 def test_a_forged_revision_completes_no_handover(office):

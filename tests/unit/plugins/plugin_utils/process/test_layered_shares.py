@@ -151,7 +151,8 @@ def test_the_key_and_its_certificate_are_kept(scene, monkeypatch):
     (agent.folder / "post-quantum.pem").unlink()
     assert [row["changed"] for row in agent.make_post_quantum_key()["results"]] == [False, True]
     monkeypatch.setattr(times, "now", lambda: datetime(2099, 1, 1, tzinfo=timezone.utc))
-    assert "has expired" in agent.make_post_quantum_key()["warnings"][0]
+    with pytest.raises(OptionError):
+        agent.make_post_quantum_key()
     (agent.folder / "post-quantum.pem").write_bytes((scene.agents[1].folder / "post-quantum.pem").read_bytes())
     with pytest.raises(OptionError, match="another key"):
         agent.make_post_quantum_key()
