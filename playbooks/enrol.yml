@@ -9,6 +9,7 @@
   connection: local
   gather_facts: false
   vars:
+    ansible_become: false
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
   vars_prompt:
     - name: keyops_agent_passphrase

@@ -5,6 +5,7 @@
 ---
 # The keys of the agent whose machine this is.
 ansible_python_interpreter: "{{ ansible_playbook_python }}"
+ansible_become: false  # overrides the inventory's variable, which the keyword does not
 # Where enrol has made them.
 keyops_own: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
 # It notes there which of them are on a card.

@@ -12,6 +12,4 @@
     extensions: "{{ keyops_asked.settings.extensions | default(omit) }}"
     requests: "{{ keyops_uncertified | map(attribute='1.request') | list }}"
   delegate_to: "{{ keyops_asked.settings.host | default('localhost') }}"
-  # On the controller with the rights of whoever runs the play, as everything that happens there.
-  become: "{{ omit if 'host' in keyops_asked.settings else false }}"
   register: keyops_issued
