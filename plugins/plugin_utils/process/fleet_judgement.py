@@ -6,18 +6,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
+    StateError,
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import known_heads, places
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import (
     accepted_findings,
     all_findings,
@@ -25,7 +26,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import (
     gathered_facts,
     vault_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import HostSeen, Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.finding_kinds import (
+    LOG_WENT_BACK,
+    PLACE_NOT_AUDITED,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import (
+    Finding,
+    HostSeen,
+    Moment,
+    VaultSeen,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
@@ -106,8 +116,20 @@ def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:
         read_certificates(params["log_signing_certificates"], "log_signing_certificates"),
         params["recovery_groups"],
     )
+    if not any(finding.kind is LOG_WENT_BACK for finding in seen.findings):
+        seen = replace(seen, findings=(*seen.findings, *_find_rollback(task, lost)))
     task_events.remember_head(task, Head(*seen.head))
     return replace(seen, belongs=places.find_everywhere(task.vault, [host.name for host in hosts]))
+
+
+def _find_rollback(task: ControllerTask, explained: Set[str]) -> list[Finding]:
+    """A rollback that neither a receipt nor an earlier audit shows."""
+    try:
+        lost = {head.digest for head in known_heads.find_lost(task.vault)}
+    except StateError as error:
+        return [Finding(PLACE_NOT_AUDITED, place="events/", detail=str(error))]
+    message = known_heads.explain_rollback(task.vault) if lost and not lost & explained else None
+    return [Finding(LOG_WENT_BACK, place="events/", detail=message, subject=min(lost))] if message else []
 
 
 def _read_mapping(value: object, option: str) -> Mapping:

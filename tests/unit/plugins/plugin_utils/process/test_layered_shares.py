@@ -153,6 +153,7 @@ def test_the_key_and_its_certificate_are_kept(scene, monkeypatch):
     monkeypatch.setattr(times, "now", lambda: datetime(2099, 1, 1, tzinfo=timezone.utc))
     with pytest.raises(OptionError):
         agent.make_post_quantum_key()
+    monkeypatch.undo()
     (agent.folder / "post-quantum.pem").write_bytes((scene.agents[1].folder / "post-quantum.pem").read_bytes())
     with pytest.raises(OptionError, match="another key"):
         agent.make_post_quantum_key()

@@ -103,6 +103,7 @@ def test_a_restored_backup_destroys_nothing_until_the_rollback_is_accepted(firm)
     with pytest.raises(VaultRolledBack):
         destroy(firm, decision_id)
     assert firm.read_status()["status"]["stale"] and len(list(known_heads.locate_state().glob("heads/*/*"))) < 40
+    assert firm.controller.run("fleet_audit", gathered={}, weak_keys="off")["audit"]["findings"][0]["id"] == "KL021"
     assert merge(firm, copy=newer, accept_rollback="a test", check_mode=True)["changed"] and not read_row(firm)["holds"]
     assert merge(firm, copy=newer)["changed"] and not merge(firm, copy=newer)["changed"]
     assert merge(firm, accept_rollback="a test")["changed"] and not merge(firm, accept_rollback="a test")["changed"]
