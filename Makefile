@@ -9,8 +9,8 @@ MAKEFLAGS += --no-print-directory
 build := .build
 collections := $(build)/collections/ansible_collections/keyops
 run := tests/tools/with-env
-# The Python that the newest ansible-core in the lock file needs: no release is left out for want of a newer one.
-newest_python = $(shell sed -nE "s/^ansible-core==.* python_full_version >= '([0-9.]+)'.*/\1/p" tests/environments/dev.txt)
+# The newest supported Python, or a later one if the newest ansible-core in the lock file needs it.
+newest_python = $(shell { echo 3.14; sed -nE "s/^ansible-core==.* python_full_version >= '([0-9.]+)'.*/\1/p" tests/environments/dev.txt; } | sort -V | tail -1)
 # Modules and ansible-playbook start at once. The story, and the leak hunt, which watches and kills them, start them as users do.
 warm := python tests/tools/preload.py
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)

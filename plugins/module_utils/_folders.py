@@ -107,18 +107,28 @@ def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
 def _follow(path: str, flags: int, way: dict[int, str]) -> int:
     for dummy in range(_LINK_LIMIT):
         parent, name = os.path.split(path)
-        with _closing(_walk(parent, _O_PATH, way)) as folder, _closing(_open_to_look(name, folder)) as link:
-            status = os.fstat(link)
-            if not stat.S_ISLNK(status.st_mode):
+        with _closing(_walk(parent, _O_PATH, way)) as folder:
+            owner, target = _read_link(name, folder)
+            if target is None:
                 return os.open(name, flags | os.O_NOFOLLOW, dir_fd=folder)
-            way.setdefault(status.st_uid, name)
-            path = os.path.join(parent, os.readlink("", dir_fd=link))
+            way.setdefault(owner, name)
+            path = os.path.join(parent, target)
     raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
 
 
-def _open_to_look(name: str, folder: int) -> int:
-    """A descriptor of what has the name, be it a link itself."""
-    return os.open(name, _O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)
+def _read_link(name: str, folder: int) -> tuple[int, str | None]:
+    """Owner and target of one and the same link; the target is None for any other file."""
+    if hasattr(os, "O_PATH"):
+        with _closing(os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)) as link:
+            status = os.fstat(link)
+            return status.st_uid, os.readlink("", dir_fd=link) if stat.S_ISLNK(status.st_mode) else None
+    # macOS. Only the owner of the link or of its directory, or a user who may write there, can replace it meanwhile.
+    status = os.lstat(name, dir_fd=folder)
+    target = os.readlink(name, dir_fd=folder) if stat.S_ISLNK(status.st_mode) else None
+    after = os.lstat(name, dir_fd=folder)
+    if (after.st_ino, after.st_ctime_ns) != (status.st_ino, status.st_ctime_ns):
+        raise OSError(errno.EAGAIN, "it changed while it was being read; run again")
+    return status.st_uid, target
 
 
 @contextlib.contextmanager

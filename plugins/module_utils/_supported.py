@@ -14,8 +14,8 @@ import re
 import sys
 
 #: Oldest and newest. A part that is left out may be any: 51 stands for 51.0.1 too.
-HOSTS = {"Python": ("3.9", "3.13"), "cryptography": ("3.4.8", "51")}
-CONTROLLERS = {"Python": ("3.10", "3.13"), "cryptography": ("38", "51"), "hvac": ("2.4", "2.4")}
+HOSTS = {"Python": ("3.9", "3.14"), "cryptography": ("3.4.8", "51")}
+CONTROLLERS = {"Python": ("3.10", "3.14"), "cryptography": ("38", "51"), "hvac": ("2.4", "2.4")}
 
 
 def list_remarks(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:

@@ -22,7 +22,7 @@ PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 #: ones.
 HOST_LAYERS = [
     ["_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets", "_memory_file"],
-    ["_predictions"],
+    ["_predictions", "_platform"],
     ["_model"],
     ["_formats"],
     ["_owners", "_folders", "_inheritance", "_drafts", "_locks"],

@@ -23,6 +23,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Callable
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
 
 #: An answer fits into its pipe nearly always, so that no process waits until others' answers have been read. As much as
@@ -35,11 +36,8 @@ _BATCH_ITEMS, _BATCH_BYTES = 32, 2 << 20
 
 
 def count_processes() -> int:
-    """How many cores this process may use."""
-    try:
-        return len(os.sched_getaffinity(0))
-    except AttributeError:
-        return os.cpu_count() or 1
+    """One for each core."""
+    return _platform.count_cores()
 
 
 def count_processes_for(keys: Sequence[Any]) -> int:

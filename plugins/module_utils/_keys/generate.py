@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD, NONSIGNING, check_new
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -43,7 +43,7 @@ def generate(wanted: Sequence[tuple[str, str]]) -> list[PrivateKey]:
     if len(slow) > 1:
         # The longest first, so that no core ends up with one alone.
         slow.sort(key=lambda number: -int(wanted[number][0].split("-")[1]))
-        with ThreadPoolExecutor(min(len(slow), len(os.sched_getaffinity(0)))) as pool:
+        with ThreadPoolExecutor(min(len(slow), _platform.count_cores())) as pool:
             made = dict(zip(slow, pool.map(lambda number: _generate(*wanted[number]), slow)))
     return [made.get(number) or _generate(*pair) for number, pair in enumerate(wanted)]
 

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _mistaken_secrets, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _mistaken_secrets, _platform, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     HalvesDiffer,
@@ -236,5 +236,5 @@ def _map_all(function: Callable[[_Item], _Result], items: Sequence[_Item], passp
     """Apply; with passphrases on every core: they take time, in code that releases the interpreter's lock."""
     if not passphrases:
         return [function(item) for item in items]
-    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+    with ThreadPoolExecutor(_platform.count_cores()) as pool:
         return list(pool.map(function, items))
