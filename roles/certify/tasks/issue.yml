@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Ask the issuer
-  ansible.builtin.include_tasks: >-
-    ask_{{ 'local_authority' if keyops_asked.kind == 'authority' and 'host' not in keyops_asked.settings else keyops_asked.kind }}.yml
+  ansible.builtin.include_tasks:
+    file: ask_{{ 'local_authority' if keyops_asked.kind == 'authority' and 'host' not in keyops_asked.settings else keyops_asked.kind }}.yml
 
 - name: Put the certificates beside their keys
   keyops.lifecycle.key_certificate:
