@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 
+NO_PKCS1 = "this host's OpenSSL refuses RSA PKCS#1 v1.5 encryption, as it does in FIPS mode"
+
 
 def count_cores() -> int:
     """How many cores this process may use. macOS has no CPU affinity."""

@@ -248,7 +248,11 @@ def test_a_recovery_by_agents_with_three_kinds_of_cards(anna: TokenHost, tmp_pat
             "cleo": (piv, {"encryption_key": piv.uri("9a", id="%03"), "signing_key": piv.uri("9a", id="%02")}),
         }
         sizes = {"encryption_algorithm": "rsa-2048", "wrapping_algorithm": "rsa-2048"}
-        others = {"anna": sizes, "ben": {"encryption_algorithm": "ec-p256"}, "cleo": sizes}
+        others = {
+            "anna": sizes,
+            "ben": {"encryption_algorithm": "ec-p256"},
+            "cleo": {**sizes, "signing_algorithm": "rsa-2048"},
+        }
         options = {name: {"wrapping_key": "", **keys, **others[name]} for name, (dummy, keys) in agents.items()}
         done = enrol(tmp_path, {name: (store, options[name]) for name, (store, dummy) in agents.items()})
         assert done.returncode == 0, done.stdout

@@ -380,3 +380,19 @@ begin = time.process_time()
 found = [one[pkcs11.Attribute.LABEL] for one in session.get_objects()]
 print(json.dumps({"objects": len(found), "seconds": time.process_time() - begin}))
 """
+
+
+@pytest.mark.parametrize("defaults_only", [0, 1])
+def test_a_token_that_cannot_change_attributes(own: TokenHost, tmp_path: Path, defaults_only: int) -> None:
+    source, library = Path(__file__).parents[1] / "lib/fixed_token.c", str(tmp_path / "fixed.so")
+    macros = [f'-DREAL="{own.store.library}"', f"-DDEFAULTS_ONLY={defaults_only}"]
+    subprocess.run(["gcc", "-shared", "-fPIC", *macros, "-o", library, str(source)], check=True)
+    own.store.library = library
+    keys = [own.key("sign", usage="signature", algorithm="rsa-2048"), own.key("agree", archive="never")]
+    assert actions(own.run(*keys)) == ["created"] * 2
+    seen = own.seen()
+    assert set(seen) == {"sign", "agree"}
+    assert seen["sign"]["Private"] == seen["sign"]["Public"] != seen["agree"]["Public"]
+    assert actions(own.run(*keys)) == ["kept"] * 2
+    assert own.run({**keys[0], "regenerate": "always"})["error_class"] == "KeyExists"
+    assert own.seen() == seen

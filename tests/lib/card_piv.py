@@ -50,7 +50,7 @@ class Piv(Card):
     def make_new(self) -> dict:
         keys = {
             AUTHENTICATION: ec.generate_private_key(ec.SECP256R1()),
-            SIGNATURE: ec.generate_private_key(ec.SECP256R1()),
+            SIGNATURE: rsa.generate_private_key(65537, 2048),
             MANAGEMENT: rsa.generate_private_key(65537, 2048),
         }
         data = {0x5FC102: write_tlv(0x30, bytes(25)) + write_tlv(0x34, secrets.token_bytes(16)) + b"\xfe\0"}

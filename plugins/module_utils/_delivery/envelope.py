@@ -24,9 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, cms_seal
 
 try:
+    from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives import padding
     from cryptography.hazmat.primitives.asymmetric import padding as rsa_padding
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
@@ -99,7 +101,11 @@ def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
     to = cms_parts.read_certificate_recipient(certificate)
     key, start = os.urandom(32), os.urandom(16)
     if to.is_rsa:
-        recipient = cms_parts.encode_transport_recipient(to, to.public_key.encrypt(key, rsa_padding.PKCS1v15()), _RSA)
+        try:
+            wrapped = to.public_key.encrypt(key, rsa_padding.PKCS1v15())
+        except (ValueError, InternalError, UnsupportedAlgorithm) as error:
+            raise OptionError(f"{NO_PKCS1}; export as CMS, or to a recipient with an EC certificate") from error
+        recipient = cms_parts.encode_transport_recipient(to, wrapped, _RSA)
     else:
         recipient = cms_seal.encode_agreement(key, to)
     padder = padding.PKCS7(128).padder()

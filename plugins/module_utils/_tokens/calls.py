@@ -6,7 +6,7 @@
 
 - ``C_InitToken``, which makes a token.
 - ``C_Initialize`` with arguments: NSS's softokn wants its parameters in a field that only its own structure has.
-- ``C_CopyObject`` without an object, which shows whether the library has that function at all.
+- ``C_CopyObject`` and ``C_SetAttributeValue`` without an object, which shows whether the library has them at all.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ import ctypes
 from typing import Any
 
 #: Their places in CK_FUNCTION_LIST (PKCS#11 section 5.2, pkcs11f.h).
-_INITIALIZE, _INIT_TOKEN, _COPY_OBJECT = 0, 9, 21
+_INITIALIZE, _INIT_TOKEN, _COPY_OBJECT, _SET_ATTRIBUTE = 0, 9, 21, 25
 _NOT_SUPPORTED = 0x54  # CKR_FUNCTION_NOT_SUPPORTED
 _OS_LOCKING = 2  # CKF_OS_LOCKING_OK
 
 
 class _FunctionList(ctypes.Structure):
-    _fields_ = (("version", ctypes.c_ubyte * 2), ("functions", ctypes.c_void_p * (_COPY_OBJECT + 1)))
+    _fields_ = (("version", ctypes.c_ubyte * 2), ("functions", ctypes.c_void_p * (_SET_ATTRIBUTE + 1)))
 
 
 class _NssArguments(ctypes.Structure):
@@ -58,6 +58,12 @@ def copies_objects(path: str) -> bool:
     """
     nothing, copied = ctypes.c_ulong(0), ctypes.c_ulong()
     return _call(path, _COPY_OBJECT, nothing, nothing, None, nothing, ctypes.byref(copied)) != _NOT_SUPPORTED
+
+
+def sets_attributes(path: str) -> bool:
+    """Whether the library changes attributes; asked like ``copies_objects``."""
+    nothing = ctypes.c_ulong(0)
+    return _call(path, _SET_ATTRIBUTE, nothing, nothing, None, nothing) != _NOT_SUPPORTED
 
 
 def _call(path: str, number: int, *arguments: Any) -> int:

@@ -37,7 +37,9 @@ def correct(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
     if not attributes.get("modifiable") or _copies(handle):
         return dict(attributes)
     use = "sign" if "sign" in attributes else "verify"
-    sealed = use in attributes and _refuses(lambda: _set(handle, use, attributes[use]))
+    # Without the function, the maker's own tool may still change a use: not enough for a key that could be archived.
+    absent = () if attributes.get("extractable", True) else ("FunctionNotSupported",)
+    sealed = use in attributes and _refuses(lambda: _set(handle, use, attributes[use]), *absent)
     private = "sign" in attributes
     numbers = (Attribute.PRIVATE_EXPONENT, Attribute.VALUE)
     hidden = private and all(_refuses(partial(handle.__getitem__, number)) for number in numbers)
@@ -58,9 +60,9 @@ def _set(handle: Any, use: str, value: bool) -> None:
     handle[getattr(Attribute, use.upper())] = value
 
 
-def _refuses(work: Callable[[], Any]) -> bool:
+def _refuses(work: Callable[[], Any], *answers: str) -> bool:
     try:
         work()
     except PKCS11Error as error:
-        return name_of(error) in _REFUSALS
+        return name_of(error) in (*_REFUSALS, *answers)
     return False

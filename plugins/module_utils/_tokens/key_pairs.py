@@ -142,7 +142,7 @@ class Draft:
         """
         self.new, self.signs, self._session = new, signs, session
         #: What goes when the pair is discarded, the last first.
-        self._made = list(_generate(session, new, signs, self._CHANGED))
+        self._made = list(self._make_pair(self._CHANGED))
         self.private = self._made[1]
         try:
             self._public = self._find_public()
@@ -152,6 +152,9 @@ class Draft:
             raise
         self.key_id = hashlib.sha256(self.public_key).hexdigest()
         self.object_id = new.object_id or bytes.fromhex(self.key_id)[:20]
+
+    def _make_pair(self, changed: dict[str, Any]) -> tuple[Any, Any]:
+        return _generate(self._session, self.new, self.signs, changed)
 
     def _find_public(self) -> Any:
         return self._made[0]
@@ -237,15 +240,18 @@ class CardDraft(Draft):
                 f"the token does not keep the usage {self.new.usage}: {broken.detail}. The new key was destroyed; use "
                 f"another token, or accept this with accept_findings: [{broken.name}]"
             )
+        self._name()
+        self._made = []
+        return Pair(objects.read(self.private, self.public_key), objects.read(self._public, self.public_key))
+
+    def _name(self) -> None:
         # The private half gets its label last: what has it is whole.
         for name, value in ((Attribute.ID, self.object_id), (Attribute.LABEL, self.new.label)):
             for half in (self._public, self.private):
                 half[name] = value
-        self._made = []
-        return Pair(objects.read(self.private, self.public_key), objects.read(self._public, self.public_key))
 
 
-def _generate(session: Any, new: NewKey, signs: bool, others: dict[str, bool]) -> tuple[Any, Any]:
+def _generate(session: Any, new: NewKey, signs: bool, others: dict[str, Any]) -> tuple[Any, Any]:
     """A pair with the usage's attributes from the first moment, but for ``others``."""
     changed = {getattr(Attribute, name): value for name, value in others.items()}
     private = {**templates.make_private_template(new.usage, new.extractable, signs, new.unwraps), **changed}

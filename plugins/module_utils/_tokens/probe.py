@@ -24,10 +24,12 @@ from functools import cached_property, partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED
 
 try:
+    from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 except ImportError as error:
@@ -221,7 +223,10 @@ def _sign(key: Any, mechanism: Any) -> Callable[[], Any]:
 
 def _decrypt(key: Any) -> Callable[[], Any]:
     modulus, exponent = (int.from_bytes(key[name], "big") for name in (Attribute.MODULUS, Attribute.PUBLIC_EXPONENT))
-    message = rsa.RSAPublicNumbers(exponent, modulus).public_key().encrypt(b"probe", padding.PKCS1v15())
+    try:
+        message = rsa.RSAPublicNumbers(exponent, modulus).public_key().encrypt(b"probe", padding.PKCS1v15())
+    except (ValueError, InternalError, UnsupportedAlgorithm) as error:
+        raise _CannotTell(NO_PKCS1) from error
     return lambda: remove_guards(key).decrypt(message, mechanism=Mechanism.RSA_PKCS)
 
 

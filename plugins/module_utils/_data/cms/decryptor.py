@@ -21,6 +21,7 @@ import hashlib
 import os
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_agreement
@@ -31,9 +32,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
 
 try:
-    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import padding, rsa
 except ImportError as error:
@@ -174,7 +176,19 @@ class Decryptor:
         random = os.urandom(size or 16)
         return (key if fits else random), fits
 
+    @cached_property
+    def _has_pkcs1(self) -> bool:
+        """A refusal looks like bad padding, so this tries a message of its own, which gives nobody an oracle."""
+        try:
+            sample = self.private_key.public_key().encrypt(b"sample", padding.PKCS1v15())
+            self.private_key.decrypt(sample, padding.PKCS1v15())
+        except (ValueError, InternalError, UnsupportedAlgorithm):
+            return False
+        return True
+
     def _decrypt(self, encrypted: EncryptedKey) -> bytes:
+        if encrypted.scheme == RSA_PKCS1 and not self.on_token and not self._has_pkcs1:
+            raise DataUnsupported(f"{NO_PKCS1}; decrypt on a host that is not in FIPS mode")
         scheme: Any = padding.PKCS1v15()
         if encrypted.scheme == RSA_OAEP:
             mask = padding.MGF1(_hash(encrypted.mask_hash_name))

@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import signing_proof, token_facts, token_halves
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -185,7 +186,7 @@ class Tokens:
 
     def unprotected(self, wish: Wish, existing: ExistingKey) -> list[str]:
         """How the key's attributes are otherwise than they must be."""
-        return token_refusals.list_unprotected(wish, existing, self._open(wish).copies)
+        return token_refusals.list_unprotected(wish, existing, self._open(wish))
 
     def adjusts(self, wish: Wish, existing: ExistingKey) -> bool:
         """Never: a key on a token cannot be changed."""
@@ -293,8 +294,10 @@ class Tokens:
             *(extractable, wish.token.unwrap, wish.token.accept_findings, wish.token.sealed),
         )
         with named(wish.key):
-            if not token.copies:
-                draft: Draft = CardDraft(token.session, new)
+            if token.has_fixed_labels:
+                draft: Draft = FinalDraft(token.session, new)
+            elif not token.copies:
+                draft = CardDraft(token.session, new)
             else:
                 draft = Draft(token.session, new, signs=wish.token.request is not None)
             unkept.callback(_take_away, draft)

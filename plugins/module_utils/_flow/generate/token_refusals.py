@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
     NotArchivedRefused,
@@ -32,18 +33,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 _LOOKS = 5
 
 
-def list_unprotected(wish: Wish, existing: ExistingKey, copies: bool) -> list[str]:
+def list_unprotected(wish: Wish, existing: ExistingKey, token: OpenToken) -> list[str]:
     """How the key's attributes are otherwise than they must be.
 
-    Args:
-        copies: of the token. What a card's own tool has made to decrypt may unwrap as well; no card wraps anything.
+    What a card's own tool has made to decrypt may unwrap as well; no card wraps anything.
     """
     extractable = {"required": True, "never": False}.get(wish.token.archive)
     if extractable and existing.receipt is not None:
         extractable = None  # it is archived, and one that was recovered stays inside
     # One that was recovered only decrypts.
-    unwraps = None if not copies or (wish.token.unwrap and existing.receipt is not None) else wish.token.unwrap
+    unwraps = None if not token.copies or (wish.token.unwrap and existing.receipt is not None) else wish.token.unwrap
     attributes = existing.token.private.attributes
+    if token.facts.manufacturer == "piv_II" and wish.usage not in NONSIGNING:
+        # OpenSC adds DECRYPT to a PIV card's RSA signing keys. SIGN is still required, so the key is never archived.
+        attributes = {**attributes, "decrypt": False}
     faults = templates.find_faults(attributes, wish.usage, extractable, unwraps, wish.token.sealed)
     if extractable and "EXTRACTABLE is false" in faults:
         faults.append(
@@ -94,6 +97,8 @@ def check_id(token: OpenToken, uri: TokenUri) -> None:
             f"key: no private key has this id; {objects.tell_private_keys(token.objects)}. Name one of these, make the "
             "key with the card's own tool, or name a new one by object= (its label)"
         )
+    if token.private(uri.label) and token.has_fixed_labels:
+        raise KeyExists("this token cannot relabel keys, so it cannot replace one safely; give another object=")
     if uri.object_id is None:
         return
     if token.private(uri.label):

@@ -83,6 +83,11 @@ class OpenToken:
         """Whether the token copies objects; cards do not, and keep what is made in a session."""
         return calls.copies_objects(self.library)
 
+    @cached_property
+    def has_fixed_labels(self) -> bool:
+        """Whether the token neither copies nor changes objects, like AWS CloudHSM."""
+        return not self.copies and not calls.sets_attributes(self.library)
+
     def survey(self, in_full: bool = False) -> None:
         """Read the objects, in one pass.
 

@@ -1,0 +1,36 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Key generation on a token without C_CopyObject and C_SetAttributeValue, such as AWS CloudHSM.
+
+The pair has its final label and ID from the start, so the ID is random unless one is given. It is checked like a key on
+a card, and destroyed if it fails. A killed run may leave a whole pair, whose attributes the next run checks.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, NewKey
+
+
+class FinalDraft(CardDraft):
+    """A key pair that is never renamed."""
+
+    def __init__(self, session: Any, new: NewKey) -> None:
+        super().__init__(session, replace(new, object_id=new.object_id or os.urandom(20)))
+
+    def _make_pair(self, changed: dict[str, Any]) -> tuple[Any, Any]:
+        named = {**changed, "LABEL": self.new.label, "ID": self.new.object_id}
+        try:
+            return super()._make_pair(named)
+        except AlgorithmError:
+            # CloudHSM accepts some attributes only with their defaults. claims.py tests what can really be modified.
+            return super()._make_pair({**named, "MODIFIABLE": True, "PRIVATE": True})
+
+    def _name(self) -> None:
+        """It has its label and ID already."""
