@@ -5,7 +5,7 @@
 - name: Install what the modules and the tokens need
   ansible.builtin.include_tasks: packages.yml
   vars:
-    keyops_to_install: "{{ (keyops_libraries + keyops_token_packages) | unique }}"
+    keyops_to_install: "{{ (keyops_libraries + __keyops_token_packages) | unique }}"
 
 - name: Make a virtual environment that sees the system's packages
   ansible.builtin.command:

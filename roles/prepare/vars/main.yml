@@ -29,3 +29,8 @@ keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_facts
 keyops_libraries: "{{ keyops_packages | default(keyops_distributions[ansible_facts.pkg_mgr].packages) }}"
 keyops_token_venv: "{{ keyops_token_python | dirname | dirname }}"
 keyops_wheels_on_host: "{{ keyops_token_venv }}/wheels"
+
+# The defaults are Debian's names. Elsewhere venv is part of Python.
+__keyops_token_packages: >-
+  {{ keyops_token_packages | reject('eq', 'python3-venv') | map('regex_replace', '^softhsm2$', 'softhsm') | list
+     if ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'zypper', 'apk'] else keyops_token_packages }}

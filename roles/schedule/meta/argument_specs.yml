@@ -122,7 +122,7 @@ argument_specs:
         type: bool
         default: true
       keyops_schedule_packages:
-        description: Packages to install where cron runs the jobs.
+        description: Packages to install where cron runs the jobs. V(cron) means V(cronie) for dnf, zypper and apk.
         type: list
         elements: str
         default: [cron]

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Learn whether systemd runs
+- name: Learn whether systemd runs, and the package manager
   ansible.builtin.setup:
-    gather_subset: ["!all", "!min", service_mgr]  # not the environment, which may hold a credential
-  when:
-    - keyops_schedule_with == 'auto'
-    - ansible_facts.service_mgr is not defined
+    gather_subset: ["!all", "!min", service_mgr, pkg_mgr]  # not the environment, which may hold a credential
+  when: >-
+    (keyops_schedule_with == 'auto' and ansible_facts.service_mgr is not defined)
+    or (keyops_schedule_packages | length > 0 and ansible_facts.pkg_mgr is not defined)
 
 - name: See that no two jobs have one name
   ansible.builtin.assert:
@@ -55,6 +55,27 @@
   loop: "{{ keyops_schedule_present if keyops_schedule_systemd | bool else [] }}"
   loop_control:
     label: "{{ item.name }}"
+
+# An older systemd ignores the setting, and the job would fail at its first scheduled run.
+- name: Check that systemd supports LoadCredential
+  when:
+    - keyops_schedule_systemd | bool
+    - keyops_schedule_present | rejectattr('environment_file', 'eq', '') | length > 0
+  block:
+    - name: Read the version of systemd
+      ansible.builtin.command:
+        argv: [systemd-analyze, --version]
+      register: __keyops_systemd
+      changed_when: false
+      check_mode: false
+
+    - name: Require systemd 247
+      ansible.builtin.assert:
+        that: __keyops_systemd.stdout | regex_search('[0-9]+') | int >= 247
+        fail_msg: >-
+          keyops_schedule_jobs: environment_file requires systemd 247 or later (LoadCredential), and this host has
+          {{ __keyops_systemd.stdout_lines[0] }}. Set keyops_schedule_with to cron.
+        quiet: true
 
 - name: See that no secret would stand in the process list, and that nobody is asked
   ansible.builtin.assert:

@@ -8,6 +8,7 @@ the managers' places that only note what they are asked. The real apt is used in
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -31,11 +32,27 @@ LIBRARIES = {
     "zypper": ["python311-cryptography", "python311-pycryptodomex"],
     "apk": ["py3-cryptography", "py3-pycryptodomex"],
 }
+TOKENS = {"keyops_has_tokens": True, "keyops_system_python": sys.executable, "keyops_token_python": sys.executable}
+#: The role schedule, as far as its packages: the missing one ends it before it installs anything.
+JOBS = {
+    "role": "schedule",
+    "keyops_schedule_packages": ["cron", "absent"],
+    "keyops_schedule_with": "cron",
+    "keyops_schedule_jobs": [{"name": "job", "cron": "@daily"}],
+}
+TIMERS = {
+    **JOBS,
+    "keyops_schedule_with": "systemd",
+    "keyops_schedule_jobs": [{"name": "job", "on_calendar": "daily", "environment_file": "/nowhere"}],
+}
 #: name: (manager, variables, what is asked for, or what the error says).
 HOSTS: dict[str, tuple[str, dict, list[str] | str]] = {
     # A value of the command line is a text: "false" means false.
     # keyops_efs is accepted, and nothing more is needed.
     "zypper": ("zypper", {"keyops_efs": "yes", "keyops_has_tokens": "false"}, LIBRARIES["zypper"]),
+    "tokens": ("apk", TOKENS, [*LIBRARIES["apk"], "softhsm", "opensc"]),
+    "cron": ("dnf", JOBS, "no package absent"),
+    "old-systemd": ("dnf", TIMERS, "this host has systemd 239"),
     "own": ("pacman", {"keyops_packages": ["python-cryptography"]}, ["python-cryptography"]),
     "unknown": ("pacman", {}, "Name those of cryptography and pycryptodomex in keyops_packages"),
     "no-repository": ("dnf", {"keyops_packages": ["absent"]}, "no package absent. On RHEL and its relatives"),
@@ -50,6 +67,8 @@ def played(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
     (folder / "library").mkdir()
     for name in (*LIBRARIES, "pacman"):
         (folder / "library" / f"{name}.py").write_text(MANAGER)
+    (folder / "systemd-analyze").write_text("#!/bin/sh\necho 'systemd 239 (239-82.el8)'\n")
+    (folder / "systemd-analyze").chmod(0o700)
     common = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "ansible_become": False}
     hosts = {}
     for name, (manager, variables, _expected) in HOSTS.items():
@@ -64,11 +83,11 @@ def played(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
                 "cacheable": True,
             }
         },
-        {"ansible.builtin.include_role": {"name": "keyops.lifecycle.prepare"}},
+        {"ansible.builtin.include_role": {"name": "keyops.lifecycle.{{ role | default('prepare') }}"}},
     ]
     (folder / "play.json").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
     command = [CHECKOUT / "tests/tools/with-env", "env", f"ANSIBLE_LIBRARY={folder}/library", "ANSIBLE_PIPELINING=1"]
-    command += ["ansible-playbook", "-v", "-i", "inventory.json", "play.json"]
+    command += [f"PATH={folder}:{os.environ['PATH']}", "ansible-playbook", "-v", "-i", "inventory.json", "play.json"]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=120)
     results: dict[str, list[dict]] = {name: [] for name in HOSTS}
     for status, name, result in RESULT.findall(done.stdout):
@@ -93,3 +112,7 @@ def test_the_other_distributions_names() -> None:
     assert {name: table[name]["packages"] for name in LIBRARIES if name != "zypper"} == {
         name: packages for name, packages in LIBRARIES.items() if name != "zypper"
     }
+
+
+def test_cron_is_cronie_outside_debian(played: dict[str, list[dict]]) -> None:
+    assert played["cron"][-1]["asked"] == ["cronie", "absent"]
