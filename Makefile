@@ -49,9 +49,13 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 $$tests
 
 .PHONY: soak
-soak: setup released-demos ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
+soak: setup without-linux released-demos ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
 	$(step) "KEYOPS_SEED=$(KEYOPS_SEED)"
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) $(warm) pytest -n 2 --dist loadfile $$(grep -lr '^import soak' tests/integration tests/unit)
+
+.PHONY: without-linux
+without-linux: setup ## Run the controller's and the agents' unit tests without Linux-only calls and /proc
+	@PYTHONPATH=$(CURDIR)/tests/tools/without_linux $(run) pytest -n 2 tests/unit/plugins/plugin_utils
 
 .PHONY: released-demos
 released-demos: setup ## Run each release's own demo against this checkout
@@ -89,7 +93,7 @@ newest-environment: collection
 	@tests/tools/venv $(build)/venv-newest dev $(newest_python)
 
 # What depends on the newest ansible-core and Python more than on root or hosts.
-on_newest := tests/integration/test_bad_host.py tests/integration/test_openbao_login.py
+on_newest := tests/integration/test_encrypted_variables.py tests/integration/test_bad_host.py tests/integration/test_openbao_login.py
 
 # With SHARE_CASES, which make test sets and make newest does not, each case of the host's half runs on one of two platforms.
 on_platform = $(if $(SHARE_CASES),--platform $(1))

@@ -45,9 +45,15 @@
         data:
           keyops_log_head: "{{ keyops_log.head }}"
 
-    - name: Say which head the log has
+    - name: Summarise the verification
       ansible.builtin.debug:
-        msg: "The log verifies. Its head is event {{ keyops_log.head.number }}, {{ keyops_log.head.digest }}."
+        msg:
+          - "The log verifies. Its head is event {{ keyops_log.head.number }}, {{ keyops_log.head.digest }}."
+          - >-
+            Expected heads: {{ keyops_expected_heads | default([]) | length }}.
+            Known problems accepted: {{ keyops_log.problems | length }}.
+            Signatures: {{ 'verified' if keyops_log_signing_certificates | default([]) else 'not checked (keyops_log_signing_certificates)' }}.
+          - "{{ ('The head was appended to ' ~ keyops_log.id_file) if keyops_log.id_file is defined else 'No file was written.' }}"
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Ask the agents of archived keys for a decision."""
 
     argument_spec = ARGUMENT_SPEC
+    recorded = ("decision_id",)
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False

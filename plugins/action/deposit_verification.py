@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Verify a deposit, and sign a receipt."""
 
     argument_spec = ARGUMENT_SPEC
+    recorded = ("digest",)
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Write a deposit for an escrow agency."""
 
     argument_spec = ARGUMENT_SPEC
+    recorded = ("digest",)
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False

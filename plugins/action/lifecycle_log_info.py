@@ -15,4 +15,5 @@ class ActionModule(VaultInfoAction):
     """Verify the event log."""
 
     argument_spec = ARGUMENT_SPEC
+    recorded = ("head", "valid")
     process = staticmethod(run)

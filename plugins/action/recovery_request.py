@@ -15,5 +15,6 @@ class ActionModule(LifecycleAction):
     """Ask for archived keys."""
 
     argument_spec = ARGUMENT_SPEC
+    recorded = ("request_id",)
     process = staticmethod(run)
     vault_required = True

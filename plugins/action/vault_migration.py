@@ -17,6 +17,7 @@ class ActionModule(LifecycleAction):
     """Copy a vault to another place."""
 
     argument_spec = ARGUMENT_SPEC
+    recorded = ("head",)
     process = staticmethod(run)
     _requires_connection = False
 

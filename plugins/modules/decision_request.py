@@ -76,6 +76,10 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+id_file:
+  description: File on the controller to which RV(decision_id) was appended, since Ansible may mask it in output.
+  returned: when the file was written
+  type: str
 decision_id:
   description: What the agents approve. In check mode there is none.
   returned: success

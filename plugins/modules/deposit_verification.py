@@ -65,6 +65,10 @@ key_count:
   description: How many keys it has.
   returned: success
   type: int
+id_file:
+  description: File on the controller to which RV(digest) was appended, since Ansible may mask it in output.
+  returned: when the file was written
+  type: str
 digest:
   description: SHA-256 digest over all objects.
   returned: success

@@ -68,6 +68,10 @@ objects:
   description: How many objects it has.
   returned: success
   type: int
+id_file:
+  description: File on the controller to which RV(digest) was appended, since Ansible may mask it in output.
+  returned: when the file was written
+  type: str
 digest:
   description: SHA-256 digest over all of them. The receipt names it.
   returned: success

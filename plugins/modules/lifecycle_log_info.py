@@ -89,6 +89,10 @@ valid:
   description: Whether there are no problems.
   returned: when the log was read
   type: bool
+id_file:
+  description: File on the controller to which RV(head) was appended, since Ansible may mask it in output.
+  returned: when the file was written
+  type: str
 head:
   description: The last event, before any gap. Keep it elsewhere and give it to O(expected_heads) the next time.
   returned: when the log was read

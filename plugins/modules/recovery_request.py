@@ -127,6 +127,10 @@ former_agent_files:
   returned: with O(agent_files)
   type: list
   elements: str
+id_file:
+  description: File on the controller to which RV(request_id) was appended, since Ansible may mask it in output.
+  returned: when the file was written
+  type: str
 request_id:
   description: The ID to give to the agents out of band. Empty in check mode when a request would be made.
   returned: success

@@ -78,6 +78,10 @@ results:
       description: How many of the names are those of destroyed objects.
       type: int
       returned: success
+id_file:
+  description: File on the controller to which RV(head) was appended, since Ansible may mask it in output.
+  returned: when the file was written
+  type: str
 head:
   description: >-
     The last event of both logs, in check mode of the source's. Keep it elsewhere, and give it to the option

@@ -69,6 +69,8 @@ class LifecycleAction(ModuleRunner):
     may_make_vault = False
     #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have made it.
     presumes_vault = False
+    #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
+    recorded: ClassVar[tuple[str, ...]] = ()
 
     #: The play's variables, as Ansible has them.
     _variables: dict
@@ -202,6 +204,11 @@ class LifecycleAction(ModuleRunner):
     def _require_pipelining(self) -> None:
         """Raise OptionError unless the arguments can go to the host through a pipe."""
         become = self._connection.become
+        if any(kind.__module__.startswith("ansible_mitogen.") for kind in type(self._connection).__mro__):
+            raise OptionError(
+                "Mitogen is unsupported, because its debug log contains module arguments, including passphrases; run "
+                "this play with strategy: linear, or set ANSIBLE_STRATEGY=linear"
+            )
         if self._task.async_val or C.DEFAULT_KEEP_REMOTE_FILES:
             raise OptionError(
                 "async and ANSIBLE_KEEP_REMOTE_FILES would leave passphrases in files on the host: remove them"
@@ -249,9 +256,21 @@ class LifecycleAction(ModuleRunner):
         make = self.may_make_vault or (self.presumes_vault and check_mode)
         return open_vault(options, check_mode or self.only_reads_vault, make=make)
 
+    def _record(self, result: dict) -> dict:
+        # Not at the top: few modules record anything.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils import id_file
+
+        values = {name: result[name] for name in self.recorded if result.get(name) is not None}
+        module, host = str(self._task.action).rpartition(".")[2], str(self._variables.get("inventory_hostname"))
+        path, warnings = id_file.record(module, host, values, bool(self._task.check_mode))
+        warnings = [*(result.get("warnings") or []), *warnings]
+        return {**result, **({"id_file": path} if path else {}), **({"warnings": warnings} if warnings else {})}
+
     def _finish(self, result: dict) -> dict:
         """The result without internal members, with masked options."""
-        result = {name: value for name, value in result.items() if name not in ("relay", "digest")}
+        result = self._record(result) if self.recorded else result
+        internal = {"relay", "digest"}.difference(self.recorded)
+        result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
         untested = _supported.list_remarks("the controller", _supported.CONTROLLERS)
         breaks = _mistaken_secrets.make_warnings(self.argument_spec, self._user_options)

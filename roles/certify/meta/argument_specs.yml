@@ -40,7 +40,6 @@ argument_specs:
           - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
             C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.
         type: dict
-        no_log: true
         default: {}
       keyops_vault:
         description: The vault, as in the modules. Needed when anything is archived or a signing key is made.

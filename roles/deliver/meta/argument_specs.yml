@@ -16,7 +16,6 @@ argument_specs:
         description: What to hand over, as in C(exports) of the module key_export.
         type: list
         elements: dict
-        no_log: true
         default: []
       keyops_keys:
         description:
@@ -43,7 +42,6 @@ argument_specs:
           - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
             C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.
         type: dict
-        no_log: true
         default: {}
       keyops_receipts:
         description: >-

@@ -32,7 +32,6 @@ argument_specs:
           - Keys on them are items of C(keyops_keys) whose C(key) is a C(pkcs11:) URI.
         type: list
         elements: dict
-        no_log: true
         default: []
       keyops_has_tokens:
         description: Whether the host has PKCS#11 tokens. The default is whether keyops_tokens has any.
@@ -40,7 +39,7 @@ argument_specs:
       keyops_token_packages:
         description:
           - Packages to install on a host with tokens, which are the tokens' own software and Python's module venv.
-          - The default is for SoftHSM2 on Debian and its relatives, with pkcs11-tool to look at tokens.
+          - The default is for SoftHSM2 and pkcs11-tool. Its Debian names are translated for dnf, zypper and apk.
         type: list
         elements: str
         default: [python3-venv, softhsm2, opensc]

@@ -17,7 +17,6 @@ argument_specs:
           - Keys on them are items of C(keyops_keys) whose C(key) is a C(pkcs11:) URI.
         type: list
         elements: dict
-        no_log: true
         default: []
       keyops_keys:
         description:
@@ -44,7 +43,6 @@ argument_specs:
           - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
             C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.
         type: dict
-        no_log: true
         default: {}
       keyops_key_owner:
         description: The person or service that the keys belong to. The default is the host's inventory name.

@@ -58,7 +58,8 @@
     msg:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_key_owner }}"
-      - Give both to the agents by telephone, ticket or in a meeting; each compares them before approving.
+      - "ID file:    {{ keyops_request.id_file | default('(none)') }}"
+      - Give the ID and the owner to the agents by telephone, ticket or in a meeting; each compares them before approving.
       - "{{ (keyops_request.agent_files | default([]) | difference(keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + keyops_former | map('regex_replace', '^', 'For a former agent, if the agents of today cannot open the keys: ') | list) | join('; ')
         or ('Agents read the request from the vault.' if keyops_vault.backend | default('sqlite') == 'openbao'

@@ -160,3 +160,11 @@ def test_numbers_that_are_missing_are_told_before_the_first_run(tmp_path: Path) 
     place = Place(tmp_path)
     (tmp_path / "playbook").write_text("#!/bin/sh\n")
     assert "left no numbers" in tried(place)[1]
+
+
+def test_a_verification_without_a_head_fails(tmp_path: Path) -> None:
+    place = Place(tmp_path, json.dumps({"log": {"valid": True, "problems": 0, "head": None}}))
+    earlier = {"module": "lifecycle_log_info", "valid": True, "head": {"number": 1, "digest": "a" * 64}}
+    (tmp_path / "state/job/ids.jsonl").write_text(json.dumps(earlier))
+    assert place.run()[0] == 70
+    assert not (tmp_path / "state/job/state.json").exists()

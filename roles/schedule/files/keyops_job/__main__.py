@@ -7,7 +7,7 @@ or tries one whose configuration comes on standard input: ... --check USER /etc/
 
 It takes the job's lock, runs the playbook for a bounded time with the environment file's variables, and leaves a log, a
 metric for Prometheus' node exporter, and the head of the event log for the next run. The numbers come from the
-callback keyops.lifecycle.job_statistics, never from what the playbook prints.
+callback keyops.lifecycle.job_statistics and the head from the ID file, never from what the playbook prints.
 
 A head is kept only from a log that verified, and a log that became shorter is a failure even when the playbook did not
 say so. The exit status is that of ansible-playbook, or one of the constants. Standard library only, Python 3.9.
@@ -31,12 +31,12 @@ from job_run import CALLBACK, call_hook, play
 from job_secret_id import refuse_what_ends_soon, renew
 
 LOG_CUT = 65  # the event log ended before the head that the last run saw
-NO_STATISTICS = 70  # the callback plugin did not run
+NO_STATISTICS = 70  # the callback plugin did not run, or the head of the event log is missing
 NOT_WRITTEN = 74  # state or metric could not be written
 INTERRUPTED = 143
 
 
-def judge(status: int, statistics: dict, head: dict | None) -> None:
+def judge(job: Job, status: int, statistics: dict, head: dict | None) -> None:
     """Raise Problem unless the run was a success."""
     if status:
         raise Problem(status, "failed", f"ansible-playbook ended with status {status}")
@@ -44,6 +44,9 @@ def judge(status: int, statistics: dict, head: dict | None) -> None:
         text = f"the callback plugin {CALLBACK} left no numbers: is the collection where ansible-playbook finds it?"
         raise Problem(NO_STATISTICS, "statistics", text)
     seen = (statistics.get("log") or {}).get("head")
+    if not seen and (statistics.get("log") or job.options["playbook"] == "keyops.lifecycle.verify_log"):
+        text = f"the run left no verified head of the event log, so truncation would go undetected; see {job.log}"
+        raise Problem(NO_STATISTICS, "statistics", text)
     if head and seen and (seen["number"] < head["number"] or (seen["number"] == head["number"] and seen != head)):
         raise Problem(LOG_CUT, "log", f"the event log ended before event {head['number']}, which was there before")
 
@@ -90,7 +93,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
             status = play(job, head, lock, log)
         finally:
             statistics = numbers_of(job, log)
-        judge(status, statistics, head)
+        judge(job, status, statistics, head)
         reached = {"last_success": round(began, 3), "head": (statistics.get("log") or {}).get("head") or head}
         write_whole(job.state_file, json.dumps(reached))
         state = reached

@@ -93,6 +93,7 @@ class Job:
         self.state_file, self.statistics = self.folder / "state.json", self.folder / "statistics.json"
         self.variables, self.skipped = self.folder / "variables.json", self.folder / "skipped"
         self.secret_id_file = self.folder / "secret_id.json"
+        self.id_file = self.folder / "ids.jsonl"
 
     def state(self) -> dict:
         """What the runs before left: last_success, head; raises Problem."""
@@ -112,7 +113,19 @@ class Job:
         counted = all(isinstance(group, dict) and all(map(is_count, group.values())) for group in groups)
         if not counted or not is_log(found.get("log") or None):
             raise Problem(UNUSABLE, "statistics", f"the numbers {self.statistics} are malformed")
+        head = self._read_head()
+        if head:
+            found["log"] = {"problems": 0, **(found.get("log") or {}), "valid": True, "head": head}
         return found
+
+    def _read_head(self) -> dict | None:
+        """The head of the run's last verification, if that passed. The callback's copy may be masked."""
+        try:
+            lines = self.id_file.read_bytes().splitlines() if self.id_file.exists() else []
+            logs = [entry for entry in map(json.loads, lines) if entry["module"] == "lifecycle_log_info"]
+            return logs[-1]["head"] if logs and logs[-1]["valid"] and is_head(logs[-1]["head"]) else None
+        except (OSError, ValueError, KeyError, TypeError) as error:
+            raise Problem(UNUSABLE, "statistics", f"{self.id_file} cannot be read: {type(error).__name__}") from error
 
 
 def is_count(found: object) -> bool:

@@ -47,9 +47,14 @@ def play(job: Job, head: dict | None, lock: int, log: TextIO) -> int:
     if head:
         variables["keyops_expected_heads"] = [*variables.get("keyops_expected_heads", []), head]
     write_whole(job.variables, json.dumps(variables))
-    with contextlib.suppress(FileNotFoundError):
-        job.statistics.unlink()
-    environment = {**clean_environment(job), **job.options["environment"], **secrets}
+    for stale in (job.statistics, job.id_file):
+        stale.unlink(missing_ok=True)
+    environment = {
+        **clean_environment(job),
+        **job.options["environment"],
+        **secrets,
+        "KEYOPS_ID_FILE": str(job.id_file),
+    }
     enabled = [name for name in [environment.get("ANSIBLE_CALLBACKS_ENABLED"), CALLBACK] if name]
     environment.update(ANSIBLE_CALLBACKS_ENABLED=",".join(enabled), KEYOPS_JOB_STATISTICS=str(job.statistics))
     command = [job.options["ansible_playbook"], "--extra-vars", f"@{job.variables}"]

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import gc
 import json
+from pathlib import Path
+from types import SimpleNamespace
 from typing import ClassVar
 
 import pytest
 from ansible.plugins.action import ActionBase
 
+from ansible_collections.keyops.lifecycle.plugins.action import escrow_deposit
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
@@ -220,3 +223,20 @@ def test_any_connection_that_can_pipeline_works(connection: Connection, works: b
     else:
         with pytest.raises(OptionError):
             LifecycleAction._require_pipelining(action)
+
+
+def test_mitogen_is_refused_by_name() -> None:
+    base = type("Connection", (), {"__module__": "ansible_mitogen.connection", "become": None})
+    action = object.__new__(TwoVaults)
+    action._task, action._connection = Task(), type("Connection", (base,), {})()
+    with pytest.raises(OptionError, match="Mitogen"):
+        LifecycleAction._require_pipelining(action)
+
+
+def test_the_digest_of_a_deposit_is_returned_and_recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KEYOPS_ID_FILE", str(tmp_path / "ids"))
+    action = object.__new__(escrow_deposit.ActionModule)
+    action._task = SimpleNamespace(action="escrow_deposit", check_mode=False)
+    action._variables, action._user_options = {}, {}
+    result = action._finish({"digest": "a" * 64})
+    assert result["digest"] in Path(result["id_file"]).read_text()
