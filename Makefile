@@ -49,7 +49,7 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 $$tests
 
 .PHONY: soak
-soak: setup without-linux released-demos ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
+soak: setup without-linux released-demos hashicorp molecule-fleet-hashicorp ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
 	$(step) "KEYOPS_SEED=$(KEYOPS_SEED)"
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) $(warm) pytest -n 2 --dist loadfile $$(grep -lr '^import soak' tests/integration tests/unit)
 
@@ -70,7 +70,7 @@ test: ## Run all tests (as root: they start a fleet of SSH hosts)
 	$(step) "what is left to chance repeats with KEYOPS_SEED=$(KEYOPS_SEED)"
 	$(step) "system packages"
 	@tests/tools/system-packages
-	@$(MAKE) setup newest-environment
+	@$(MAKE) setup newest-environment vault-servers
 	$(step) "several stages at a time, since they wait as well as work; each is shown when it has ended"
 	@rm -rf $(build)/failed
 	@$(at_once) -j 2 leak-hunt $(with_leak_hunt) || tests/tools/stage --failed
@@ -129,6 +129,23 @@ molecule-ten-years: setup ## Let an archive outlive its agents, its hosts and it
 molecule-fleet: setup ## Run the roles on three SSH hosts with a vault of three OpenBao servers (root)
 	$(step) "molecule: fleet (three SSH hosts, three OpenBao servers)"
 	@$(run) tests/tools/stage molecule-fleet $(warm) molecule test --scenario-name fleet
+
+.PHONY: vault-servers
+vault-servers: setup ## Install HashiCorp Vault and the oldest OpenBao for the tests
+	@tests/tools/vault-server hashicorp
+	@tests/tools/vault-server openbao-oldest
+
+.PHONY: molecule-fleet-hashicorp
+molecule-fleet-hashicorp: vault-servers ## Run the scenario fleet with three HashiCorp Vault servers (root)
+	$(step) "molecule: fleet (three SSH hosts, three HashiCorp Vault servers)"
+	@KEYOPS_TEST_SERVER=hashicorp $(run) tests/tools/stage molecule-fleet-hashicorp $(warm) molecule test --scenario-name fleet
+
+# Namespaces are a feature of Vault Enterprise.
+.PHONY: hashicorp
+hashicorp: vault-servers ## Test privileges, logins, faults, migration and the PKI engine on HashiCorp Vault (root)
+	$(step) "integration tests on HashiCorp Vault"
+	@KEYOPS_TEST_SERVER=hashicorp $(run) $(warm) pytest -k 'not namespace and (openbao or pki_engine)' \
+		tests/integration/test_openbao_{contract,privileges,login,faults,migrate}.py tests/integration/test_certificates.py
 
 .PHONY: leak-hunt
 leak-hunt: setup ## Search everything that a whole story leaves behind for its secrets (root)

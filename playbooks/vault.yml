@@ -28,3 +28,12 @@
     - name: Prepare it
       ansible.builtin.include_role:
         name: keyops.lifecycle.vault
+
+    - name: Summarize the changes
+      ansible.builtin.debug:
+        msg: "{{ [headline] + changes[:10] + (['and %d more' % (changes | length - 10)] if changes | length > 10 else []) }}"
+      vars:
+        settings: "{{ keyops_vault_audited.results | default([]) + keyops_vault_engine.results + keyops_vault_made.results }}"
+        changes: "{{ settings | selectattr('changed') | map(attribute='path') | list }}"
+        headline: >-
+          {{ changes | length }} of {{ settings | length }} server settings {{ 'would change' if ansible_check_mode else 'changed' }}.

@@ -26,7 +26,6 @@ major_changes:
     Operate - roles that configure a vault server (``vault``), run playbooks on a schedule (``schedule``), and test your own roles with
     a throwaway vault (``testing``).
 breaking_changes:
-  - vault - OpenBao servers older than 2.7 are refused (``VaultTooOld``). Upgrade them before the collection.
   - >-
     vault - run the playbook ``vault`` again for each OpenBao server. It adds the rights to note where keys belong and to renew secret IDs,
     raises the server's limit of 32 days for secret IDs, and stores the instructions to open keys. Then make new secret IDs: old ones keep

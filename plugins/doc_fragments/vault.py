@@ -19,7 +19,7 @@ options:
       backend:
         description:
           - Where the vault is. V(sqlite) is the embedded one, a file on the controller. V(openbao) is a cluster of
-            vault servers, OpenBao or another with the same API; it needs the Python library C(hvac) on the controller.
+            vault servers, OpenBao or HashiCorp Vault; it needs the Python library C(hvac) on the controller.
           - V(request_file) is a recovery request in a file, for an agent who cannot reach the vault. Only
             M(keyops.lifecycle.recovery_approval) takes it.
         type: str

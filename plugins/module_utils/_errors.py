@@ -325,7 +325,7 @@ class ArchiveExpires(VaultError):
 
 
 class VaultTooOld(VaultError):
-    """The vault server is of a version that may answer from its past."""
+    """Reserved: no server version is rejected."""
 
 
 class VaultFull(VaultUnavailable):

@@ -79,7 +79,7 @@ EXAMPLES = r"""
 RETURN = r"""
 results:
   description: One item per item of O(requests), in the same order.
-  returned: success
+  returned: success, and on failure if some CSRs were signed
   type: list
   elements: dict
   contains:
@@ -93,6 +93,10 @@ results:
       description: The authority's certificate in PEM. V(null) in check mode.
       type: str
       returned: always
+    error:
+      description: Why this CSR was not signed. RV(results[].issued) and RV(results[].issued_by) are then V(null).
+      type: str
+      returned: if the CSR was not signed
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

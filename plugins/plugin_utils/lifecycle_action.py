@@ -78,6 +78,7 @@ class LifecycleAction(ModuleRunner):
     _user_options: dict
     #: About options that may not mean what was typed.
     _typing_warnings: Sequence[str] = ()
+    _vaults: Sequence[Any] = ()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 
@@ -243,6 +244,7 @@ class LifecycleAction(ModuleRunner):
             vault = self._open_vault(name, options)
         if vault is not None:
             open_vaults.callback(vault.close)
+            self._vaults = [*self._vaults, vault]
         return vault
 
     def _open_vault(self, _name: str, options: dict | None) -> Any:
@@ -274,7 +276,8 @@ class LifecycleAction(ModuleRunner):
         result["invocation"] = {"module_args": self._mask(self._user_options)}
         untested = _supported.list_remarks("the controller", _supported.CONTROLLERS)
         breaks = _mistaken_secrets.make_warnings(self.argument_spec, self._user_options)
-        warnings = [*untested, *self._typing_warnings, *breaks]
+        storage = [text for vault in self._vaults for text in vault.warnings()]
+        warnings = [*untested, *self._typing_warnings, *breaks, *storage]
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return result

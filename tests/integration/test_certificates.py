@@ -22,7 +22,11 @@ from openbao_cluster import Cluster
 from outside import key_id, look_at_vault
 from privileges import Trier, run_role
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    VaultError,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_options import read_server_options
@@ -203,3 +207,39 @@ def test_the_pki_engine_signs_for_who_may(
     with pytest.raises(CertificateRefused):
         host.run("key_certificate", vault=None, keys=[{**mail["request"], **wanted, **loose}])
     assert not (host.folder / "loose.pem").exists()
+
+
+def as_root(cluster: Cluster) -> dict:
+    """The option ``vault`` with the root token."""
+    return {
+        "backend": "openbao",
+        "url": cluster.nodes[0].url,
+        "ca_cert": str(cluster.ca_cert),
+        "token": cluster.root_token,
+    }
+
+
+def test_a_refusal_by_the_pki_engine_keeps_the_other_certificates(
+    scene: story.Scene, host: story.Machine, cluster: Cluster
+) -> None:
+    play_vars = variables(scene, host, {"pki": {"role": "tls", "vault": as_root(cluster)}})
+    good = play_vars["keyops_keys"][1]
+    request = {"path": str(host.folder / "bad.csr"), "subject": "CN=elsewhere.invalid"}
+    play_vars["keyops_keys"] = [{**good, "key": str(host.folder / "bad.key"), "request": request}, good]
+    failed = Controller(scene.folder).start_playbook(host, "provision", play_vars)
+    assert failed.process.wait(240) == 2 and "IssuerRefused" in failed.text() and "requests[0]" in failed.text()
+    public = story.openssl("x509", "-in", host.folder / "tls.pem", "-noout", "-pubkey")
+    assert public == story.openssl("pkey", "-in", good["key"], "-pubout")
+    assert not (host.folder / "bad.pem").exists()
+
+
+def test_a_pki_engine_without_an_issuer_is_not_an_outage(
+    host: story.Machine, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.root("POST", "sys/mounts/empty", {"type": "pki"})
+    cluster.root("POST", "empty/roles/any", {"allow_any_name": True, "key_type": "any"})
+    csr = story.openssl("req", "-newkey", "ed25519", "-nodes", "-keyout", host.folder / "a.key", "-subj", "/CN=a")
+    monkeypatch.setattr(story, "open_vault", lambda options, *more, **other: Server(read_server_options(options, {})))
+    with pytest.raises(VaultError, match="no default issuer") as raised:
+        host.run("vault_certificates", vault=as_root(cluster), mount="empty", role="any", requests=[csr.decode()])
+    assert raised.type is VaultError

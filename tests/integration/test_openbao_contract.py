@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The contract of every vault backend, here of real OpenBao servers: one alone, and a standby of three with Raft."""
+"""The contract of every vault backend, on real servers: OpenBao alone, and a standby of OpenBao and of Vault."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from vault_contract import VaultContract
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import openbao
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import server_listing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
@@ -41,7 +41,13 @@ def _three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
-@pytest.fixture(name="vault", params=["alone, root", "three, standby, create-only"])
+@pytest.fixture(name="hashicorp", scope="module")
+def _hashicorp(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with Cluster(tmp_path_factory.mktemp("hashicorp"), 2, product="hashicorp") as cluster:
+        yield cluster
+
+
+@pytest.fixture(name="vault", params=["alone, root", "hashicorp, standby, create-only", "three, standby, create-only"])
 def _vault(request: pytest.FixtureRequest) -> Iterator[Vault]:
     cluster = request.getfixturevalue(request.param.split(",")[0])
     mount = f"keyops-{secrets.token_hex(4)}"
@@ -66,8 +72,8 @@ def test_lists_folders_in_folders_page_by_page(vault: Vault, monkeypatch: pytest
         + ["shares/a", "shares/b0", "shares/c/1/2/3", "shares/z/1"]
     )
     vault.create(dict.fromkeys(paths, b""))
-    monkeypatch.setattr(openbao, "_PAGE", 3)
-    monkeypatch.setattr(openbao, "_AHEAD", 2)
+    monkeypatch.setattr(server_listing, "_PAGE", 3)
+    monkeypatch.setattr(server_listing, "_AHEAD", 2)
     for limit in (1, 4, 1000):
         listed: list[str] = []
         while page := vault.list("shares/", after=listed[-1] if listed else "", limit=limit):
@@ -78,7 +84,7 @@ def test_lists_folders_in_folders_page_by_page(vault: Vault, monkeypatch: pytest
 
 
 class TestServers(VaultContract):
-    """The contract, on both. That a listing has many pages is shown above."""
+    """The contract, on each. That a listing has many pages is shown above."""
 
     many = soak.times(150, 1101)
 

@@ -94,19 +94,15 @@ def _cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 def role(cluster: Cluster, *arguments: str, **variables: object) -> str:
     """The role with two agents; see run_role."""
     agents = [{"name": "carol", "agent_id": OWN}, {"name": "dave", "agent_id": OTHER}]
+    variables["keyops_vault_audit_file"] = str(cluster.folder / "audit.log")
     return run_role(cluster, *arguments, **{"keyops_vault_agents": agents, **variables})
 
 
 @pytest.fixture(name="trier", scope="module")
 def _trier(cluster: Cluster) -> Trier:
     """A server that the role has prepared, on the way that a user goes."""
-    # No audit device: the role stops, and says what the server's configuration needs.
-    refused = role(cluster)
-    assert "status=2" in refused and 'audit "file" "keyops"' in refused
-    stanza = f'audit "file" "keyops" {{\n  options = {{\n    file_path = "{cluster.folder}/audit.log"\n  }}\n}}\n'
-    (cluster.nodes[0].folder / "audit.hcl").write_text(stanza)
-    restart(cluster)
-    wait(lambda: cluster.root("GET", "sys/audit").get("data"), "there is no audit device")
+    if cluster.product != "hashicorp":  # there the role enables the device through the API
+        declare_audit_device(cluster)
     # A check run shows everything and makes nothing.
     shown = role(cluster, "--check", "--diff")
     assert "status=0" in shown and f'path "keyops/data/shares/{OWN}/*"' in shown and '"token_ttl": "1h"' in shown
@@ -116,7 +112,21 @@ def _trier(cluster: Cluster) -> Trier:
     # It has found out how long a secret ID is good with one that is gone again.
     assert "status=0" in made and "A new secret ID is good for 90 days." in made
     assert not cluster.root("LIST", f"{ROLES}/keyops-archiver/secret-id")
+    assert (cluster.folder / "audit.log").stat().st_size
+    for output, verb in ((shown, "would change"), (made, "changed")):
+        summary = output.split("Summarize the changes")[1]
+        assert f"server settings {verb}." in summary and "sys/mounts/keyops" in summary and " more" in summary
     return Trier(cluster, "keyops")
+
+
+def declare_audit_device(cluster: Cluster) -> None:
+    """Without one, the role stops and says what the server's configuration needs."""
+    refused = role(cluster)
+    assert "status=2" in refused and 'audit "file" "keyops"' in refused
+    stanza = f'audit "file" "keyops" {{\n  options = {{\n    file_path = "{cluster.folder}/audit.log"\n  }}\n}}\n'
+    (cluster.nodes[0].folder / "audit.hcl").write_text(stanza)
+    restart(cluster)
+    wait(lambda: cluster.root("GET", "sys/audit").get("data"), "there is no audit device")
 
 
 def restart(cluster: Cluster) -> None:
@@ -192,6 +202,7 @@ def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: Trier) 
     gone = {"keyops_vault_removed_agents": ["3" * 64]}
     output = " ".join(role(cluster, **ALL, **gone, keyops_vault_admin=admin).split())
     assert 'add to its policy: path "keyops/data/README"' in output and "changed=0" in output and "status=0" in output
+    assert '"0 of ' in output.split("Summarize the changes")[1]
 
 
 def test_a_secret_id_is_good_for_90_days(cluster: Cluster, trier: Trier) -> None:

@@ -17,7 +17,8 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import readme
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Answer, Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_connection import Answer
 
 
 @dataclass(frozen=True)

@@ -15,13 +15,16 @@ from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
+    KeyopsError,
     OptionError,
     VaultError,
     VaultForbidden,
+    VaultUnavailable,
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Answer, Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_connection import Answer
 
 try:
     from cryptography import x509
@@ -32,12 +35,12 @@ _NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def run(task: ControllerTask) -> dict:
-    """The result of vault_certificates.
+    """The result of vault_certificates. If only some CSRs are signed, it is a failure that has their certificates.
 
     Raises:
         OptionError: mount, role or days cannot be.
         VaultForbidden: the credential may not have anything signed by this role.
-        IssuerRefused: the role does not certify a request; others may have been signed, and are not used.
+        IssuerRefused: the role does not certify any of the CSRs.
         VaultError: the server answers something else.
     """
     server: Server = task.vault
@@ -49,21 +52,44 @@ def run(task: ControllerTask) -> dict:
     asked = list(enumerate(task.params["requests"]))
     if task.check_mode:
         return {"changed": bool(asked), "results": [{"issued": None, "issued_by": None} for dummy in asked]}
-    more = {} if days is None else {"ttl": f"{days * 24}h"}
+    # The names are those of the CSR: the engine would add the common name to the others.
+    options = {"format": "pem", "exclude_cn_from_sans": True, **({} if days is None else {"ttl": f"{days * 24}h"})}
+    path = f"{mount}/sign/{role}"
+    outages: list[KeyopsError] = []
 
-    def signed(numbered: tuple[int, str]) -> Mapping:
-        # The names are those of the request: the engine would add the common name to the others.
-        data = {"csr": numbered[1], "format": "pem", "exclude_cn_from_sans": True, **more}
-        answer = server.request("post", f"{mount}/sign/{role}", data)
-        return _sign(answer, f"{mount}/sign/{role}", numbered[0])
+    def submit(numbered: tuple[int, str]) -> Mapping | KeyopsError:
+        if outages:  # each remaining CSR would wait for the whole timeout
+            return outages[0]
+        try:
+            return _read_answer(server.submit("post", path, {"csr": numbered[1], **options}), path, numbered[0])
+        except KeyopsError as error:
+            if isinstance(error, VaultUnavailable):
+                outages.append(error)
+            return error
 
-    answers = server.each(signed, asked)
-    warnings = [" ".join(str(text).split())[:300] for body in answers for text in body.get("warnings") or []]
-    rows = [_make_row(body["data"]) for body in answers]
-    return {"changed": bool(rows), "results": rows, "warnings": list(dict.fromkeys(warnings))}
+    return _make_result(server.each(submit, asked))
 
 
-def _sign(answer: Answer, path: str, number: int) -> Mapping:
+def _make_result(outcomes: list[Mapping | KeyopsError]) -> dict:
+    errors = [outcome for outcome in outcomes if isinstance(outcome, KeyopsError)]
+    signed = [outcome for outcome in outcomes if isinstance(outcome, Mapping)]
+    if errors and not signed:
+        raise errors[0]
+    warnings = [" ".join(str(text).split())[:300] for body in signed for text in body.get("warnings") or []]
+    rows = [
+        _make_row(outcome["data"])
+        if isinstance(outcome, Mapping)
+        else {"issued": None, "issued_by": None, "error": str(outcome)}
+        for outcome in outcomes
+    ]
+    result = {"changed": bool(signed), "results": rows, "warnings": list(dict.fromkeys(warnings))}
+    if not errors:
+        return result
+    message = f"{len(errors)} of {len(outcomes)} CSRs were not signed: {errors[0]}"
+    return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
+
+
+def _read_answer(answer: Answer, path: str, number: int) -> Mapping:
     if answer.status == 403:
         raise VaultForbidden(
             f"vault: this credential may not have certificates signed at {path}; name another one for the issuer, or "

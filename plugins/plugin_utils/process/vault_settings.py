@@ -27,7 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import server_readme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.setting_comparison import is_same_value, lasts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Answer, Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_connection import Answer
 
 _PATH = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.@-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.@-]*)+")
 _ALLOWED = ("sys/policies/acl/", "sys/mounts/", "sys/auth/", "sys/audit/", "auth/")
@@ -191,7 +192,7 @@ def _write(server: Server, setting: Setting, existed: bool) -> None:
     answer = (
         server.request("delete", setting.path)
         if setting.absent
-        else server.request("post", setting.path, dict(setting.data))
+        else server.submit("post", setting.path, dict(setting.data))
     )
     if answer.status not in (200, 204):
         raise _explain_refusal(setting, answer, "remove" if setting.absent else "write")

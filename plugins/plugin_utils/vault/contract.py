@@ -123,6 +123,10 @@ class Vault(ABC):
         """
         return
 
+    def warnings(self) -> Paths:
+        """Warnings about the storage, which every task reports. It sends no request, and works after ``close``."""
+        return []
+
     def remarks(self) -> list[str]:  # type: ignore[valid-type]  # ``list`` is the method here
         """What whoever uses this vault should know of their credential, a sentence each."""
         return []

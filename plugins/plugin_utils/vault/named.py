@@ -68,6 +68,10 @@ class NamedVault(Vault):
         with naming_option(self.name, always=True):
             self._vault.require_writable()
 
+    def warnings(self) -> Paths:
+        """As in the contract."""
+        return [_OPTION.sub(self.name, text) for text in self._vault.warnings()]
+
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         with naming_option(self.name, always=True):
             return self._vault.create(objects)

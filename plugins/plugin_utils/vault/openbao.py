@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The central vault of a fleet: a KV version 2 secrets engine of OpenBao, or of a server with the same API.
+"""The central vault of a fleet: a KV version 2 secrets engine of OpenBao or HashiCorp Vault.
 
 - An object is one secret with one version, ``{"content": base64, "writer": ...}``, created with check-and-set 0. What a
   credential may do is for the server's policies to say (roles/vault), which grant nobody an update or a delete.
@@ -20,13 +20,11 @@ from __future__ import annotations
 
 import base64
 import binascii
-import bisect
-import itertools
 import json
 import re
 import secrets
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -38,16 +36,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import ends, token_cache
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Answer, Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_listing import Listing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_options import ServerOptions
-
-#: What a name of ours, or of a folder on the way to one, looks like; whatever else lies there is not gone into.
-_NAME = re.compile(r"[0-9a-z]{1,64}")
-#: Slashes in the longest path (contract.py).
-_DEPTH = 4
-
-#: Names in one answer to a listing, and folders whose names are asked for at once.
-_PAGE, _AHEAD = 1000, 64
 
 #: Seconds before each new look for an object that the server says exists.
 _STALE_PAUSES = (0.0, 0.3, 1.0)
@@ -63,6 +55,7 @@ class OpenBaoVault(Vault):
             OptionError: when the library hvac is missing.
         """
         self._server = Server(options)
+        self._listing = Listing(self._server, self._fetch_names)
         self._mount = options.mount
         self._writable = writable
         self._is_known = False
@@ -74,6 +67,10 @@ class OpenBaoVault(Vault):
         """As in the contract. It costs nothing more: the first operation then spares itself these requests."""
         self._refuse_unless_writable("created")
         self._know_engine()
+
+    def warnings(self) -> Paths:
+        """As in the contract."""
+        return self._server.warnings()
 
     def remarks(self) -> Paths:
         """That the secret ID ends soon, when less than a quarter of its time is left."""
@@ -132,6 +129,7 @@ class OpenBaoVault(Vault):
             return path if self._create_new(path, objects[path], writer) else None
 
         self.require_writable()
+        self._listing.invalidate(objects)
         writer = secrets.token_hex(16)
         return frozenset(path for path in self._server.each(create_object, objects) if path)
 
@@ -195,49 +193,16 @@ class OpenBaoVault(Vault):
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         self._know_engine()
-        return list(itertools.islice(self._walk(prefix, after, self._list_first_names(prefix, after)), limit))
+        return self._listing.read_page(prefix, after, limit)
 
-    def _walk(self, folder: str, after: str, names: Paths) -> Iterator[str]:
-        """The paths below ``folder`` that are greater than ``after``, in their order, no more than are taken.
-
-        Args:
-            names: the first page of the folder's names.
-        """
-        # A folder's name has a slash at its end, which sorts before everything that a name holds: the order of the
-        # names is the order of all paths below them.
-        while names:
-            for start in range(0, len(names), _AHEAD):
-                paths = [folder + name for name in names[start : start + _AHEAD]]
-                folders = [path for path in paths if _is_folder(path)]
-                below = dict(zip(folders, self._server.each(lambda path: self._list_first_names(path, after), folders)))
-                for path in paths:
-                    if path in below:
-                        yield from self._walk(path, after, below[path])
-                    elif path > after:
-                        yield path
-            if len(names) < _PAGE:
-                return
-            names = self._names(folder, names[-1])
-
-    def _list_first_names(self, folder: str, after: str) -> Paths:
-        """The first names directly below a folder with which paths greater than ``after`` may begin."""
-        if after > folder and not after.startswith(folder):
-            return []  # everything in it sorts before
-        # What lies in the folder of the last path sorts right behind that folder's bare name.
-        return self._names(folder, after[len(folder) :].split("/", 1)[0] if after.startswith(folder) else "")
-
-    def _names(self, folder: str, start: str) -> Paths:
-        """The next names directly below a folder behind ``start``, those of folders with a slash at their end."""
-        query = {"limit": _PAGE, **({"after": start} if start else {})}
+    def _fetch_names(self, folder: str, query: Mapping[str, object]) -> Paths:
         answer = self._server.request("list", f"{self._mount}/metadata/{folder}", query=query)
         if _means_absent(answer):
             return []
         keys = _read_data(answer).get("keys")
         if answer.status != 200 or not isinstance(keys, list):
             raise self._explain_refusal(answer, "list", folder)
-        # A server that knows no pages returns all names, each time.
-        names = sorted(str(key) for key in keys)
-        return names[bisect.bisect_right(names, start) :][:_PAGE]
+        return [str(key) for key in keys]
 
     def _destroy(self, paths: Paths) -> None:
         def destroy(path: str) -> None:
@@ -266,10 +231,6 @@ class OpenBaoVault(Vault):
                 "from its leader may need a restart to know it"
             )
         return VaultError(f"the vault cannot {what} {shown}: {answer.status} {answer.errors}")
-
-
-def _is_folder(path: str) -> bool:
-    return path.endswith("/") and path.count("/") <= _DEPTH and bool(_NAME.fullmatch(path.split("/")[-2]))
 
 
 def _read_data(answer: Answer) -> Mapping[str, Any]:

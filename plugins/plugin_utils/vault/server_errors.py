@@ -9,37 +9,18 @@ No answer of the server and no credential is ever part of a message; the server'
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     VaultSealed,
-    VaultTooOld,
     VaultUnavailable,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_options import ServerOptions
 
 with suppress(ImportError):  # server.py says that hvac, which needs it, is missing
     import requests
-
-#: OpenBao's first version that can be told to answer with the newest state.
-_OLDEST = (2, 7)
-
-
-def refuse_too_old(health: Mapping[str, Any]) -> None:
-    """Raise VaultTooOld for an OpenBao whose standbys do not hand over when they are behind.
-
-    Another product with the same API tells ``enterprise`` in its health, and has versions of its own.
-    """
-    version = re.match(r"([0-9]+)\.([0-9]+)\.", str(health.get("version")))
-    if version and "enterprise" not in health and (int(version[1]), int(version[2])) < _OLDEST:
-        raise VaultTooOld(
-            f"vault.url: the server is OpenBao {health['version']}, whose standbys may say that an object is not there "
-            f"just after it was written; upgrade all servers to {_OLDEST[0]}.{_OLDEST[1]} or later"
-        )
 
 
 @contextmanager
@@ -92,5 +73,5 @@ def explain_unavailable(
         )
     return VaultUnavailable(
         f"the vault at {options.url} answers {status} {errors!r} ({tried}); check the cluster's state "
-        "(bao status), and run again"
+        "(bao status, vault status), and run again"
     )

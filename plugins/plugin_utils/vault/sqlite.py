@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultReadOnly,
     VaultUnavailable,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import readme
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import readme, sqlite_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Paths, Vault
 
 _Result = TypeVar("_Result")
@@ -118,6 +118,10 @@ class SqliteVault(Vault):
 
     def close(self) -> None:
         self._connection.close()
+
+    def warnings(self) -> Paths:
+        """As in the contract."""
+        return sqlite_file.list_warnings(self._path)
 
     def require_writable(self) -> None:
         """As in the contract. SQLite opens a file that can only be read, and tells so with the first object."""

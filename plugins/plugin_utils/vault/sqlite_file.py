@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import stat
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -21,6 +22,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultFull,
     VaultUnsafe,
 )
+
+_MOUNTS = "/proc/self/mountinfo"
+_NETWORK_TYPES = frozenset(
+    {"nfs", "nfs4", "cifs", "smb3", "9p", "afs", "ceph", "lustre", "fuse.glusterfs", "fuse.sshfs"}
+)
+
+
+def list_warnings(path: str) -> list[str]:
+    """A warning if the file is on a network file system, where clients do not share the write-ahead log's index."""
+    try:
+        device = os.stat(path).st_dev
+        with open(_MOUNTS, encoding="utf-8", errors="replace") as mounts:
+            table = mounts.read()
+    except OSError:
+        return []  # only Linux has this table
+    mount = re.search(rf"^\d+ \d+ {os.major(device)}:{os.minor(device)} .*? - (\S+)", table, re.MULTILINE)
+    if not mount or mount[1] not in _NETWORK_TYPES:
+        return []
+    return [
+        f"vault.path: {path} is on a network file system ({mount[1]}), where SQLite can corrupt it; move it to a "
+        "local disk, or migrate to a vault server"
+    ]
 
 
 def check(path: str) -> bool:

@@ -26,5 +26,6 @@
         data:
           max_lease_ttl: "{{ keyops_vault_secret_id_ttl }}"
     readme: true
+  register: keyops_vault_engine
   vars:
     keyops_vault_mount: "{{ keyops_vault_admin.mount | default('keyops') }}"

@@ -19,7 +19,7 @@ UNUSABLE = [
     ({"engine": (403, {"errors": ["1 error occurred:\n\t* permission denied\n\n"]})}, _errors.VaultForbidden),
     ({"engine": (200, {"data": {"type": "kv", "options": {"version": "1"}}})}, _errors.NotAVault),
     ({"health": (503, {"sealed": True})}, _errors.VaultSealed),
-    ({"health": (200, {"cluster_id": "c", "sealed": False, "version": "2.6.1"})}, _errors.VaultTooOld),
+    ({"health": (404, {})}, _errors.NotAVault),
 ]
 
 

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import vault_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.setting_comparison import is_same_value
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_connection import Answer
 
 ENABLED = ("sys/mounts", "sys/auth", "sys/audit")
 
@@ -32,6 +32,9 @@ class FakeServer:
 
     def __init__(self, **refusals):
         self.kept, self.refusals, self.written = {}, refusals, []
+
+    def submit(self, method, path, data):
+        return self.request(method, path, data)
 
     def request(self, method, path, data=None):
         if method in self.refusals:

@@ -39,7 +39,8 @@ class ScriptedServer:
         health: what ``sys/health`` answers.
         engine: what it answers to who asks for the kind of an engine.
         config: what it answers to who asks for an engine's configuration.
-        requests: all but those for health, engine and configuration.
+        leader: the body of ``sys/leader``.
+        requests: all but those for health, leader, engine and configuration.
     """
 
     answer: object
@@ -47,6 +48,7 @@ class ScriptedServer:
     health: tuple = HEALTHY
     engine: tuple = ENGINE
     config: tuple = CONFIG
+    leader: dict = field(default_factory=lambda: {"ha_enabled": False})
     requests: list = field(default_factory=list)
 
     def __enter__(self):
@@ -88,6 +90,9 @@ class ScriptedServer:
                 path = urlsplit(self.path).path.removeprefix("/v1/")
                 if path == "sys/health":
                     self.reply(*script.health)
+                    return
+                if path == "sys/leader":
+                    self.reply(200, script.leader)
                     return
                 if path.startswith("sys/internal/ui/mounts/"):
                     self.reply(*script.engine)

@@ -7,10 +7,11 @@
 from __future__ import annotations
 
 import base64
-import contextlib
 import json
+import os
 import subprocess
 import time
+import urllib.request
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -23,9 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultFull,
     VaultReadOnly,
     VaultSealed,
-    VaultTooOld,
     VaultUnavailable,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import server_connection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.openbao import OpenBaoVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_options import read_server_options
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.vault.scripted_server import (
@@ -157,21 +158,6 @@ def test_a_new_engine_is_waited_for(begin):
     upgrading = 400, {"errors": [f"{begin} from non-versioned to versioned data. This backend will be unavailable"]}
     with ScriptedServer(in_turn(upgrading, CREATED)) as server, opened(server) as vault:
         assert vault.create({"events/1": b"a"}) == {"events/1"}
-
-
-@pytest.mark.parametrize(
-    ("version", "more", "refused"),
-    [
-        *(("2.6.2", {}, True), ("2.5.0-beta1", {}, True), ("2.7.0", {}, False), ("10.0.1", {}, False), ("", {}, False)),
-        ("1.21.0", {"enterprise": False}, False),
-    ],
-)
-def test_a_server_that_may_answer_from_its_past_is_refused(version, more, refused):
-    health = 200, {"cluster_id": "c", "sealed": False, "version": version, **more}
-    with ScriptedServer(in_turn(METADATA), health=health) as server, opened(server) as vault:
-        with pytest.raises(VaultTooOld) if refused else contextlib.nullcontext():
-            assert vault.exists(["events/1"])
-        assert bool(server.requests) is not refused
 
 
 def test_an_engine_that_deletes_by_itself_gets_nothing():
@@ -496,3 +482,119 @@ def test_a_proxy_is_not_told_what_stays_on_this_machine(monkeypatch):
         with opened(server) as vault:
             assert vault.create({"events/1": b"a"}) == {"events/1"}
         assert server.requests and not proxy.requests
+
+
+COMMUNITY = 200, {"version": "2.0.1", "enterprise": False}
+ENTERPRISE = 200, {"version": "2.0.1+ent", "enterprise": True}
+ABSENT = 404, {"errors": []}
+
+
+def elect(active, *standbys):
+    for node in (active, *standbys):
+        node.leader = {"ha_enabled": True, "is_self": node is active, "leader_address": active.url}
+
+
+@pytest.mark.parametrize(
+    ("health", "header", "direct", "warns"),
+    [
+        ({"version": "2.7.0"}, True, False, False),
+        ({"version": "10.0.1"}, True, False, False),
+        ({"version": "2.6.2"}, False, True, True),
+        ({"version": "2.5.0-beta1"}, False, True, True),
+        ({"version": "2.4.4"}, False, False, True),
+        ({"version": "1.14.0"}, False, True, False),
+        (COMMUNITY[1], False, False, False),
+        (ENTERPRISE[1], False, True, False),
+    ],
+)
+def test_how_each_product_reaches_the_active_node(health, header, direct, warns):
+    health = 200, {"cluster_id": "c", **health}
+    with ScriptedServer(in_turn(METADATA)) as active, ScriptedServer(in_turn(METADATA), health=health) as standby:
+        elect(active, standby)
+        with opened(standby) as vault:
+            assert vault.exists(["events/1"])
+        (request,) = (active if direct else standby).requests
+        assert ("X-Vault-Inconsistent" in request.headers) is header
+        assert bool(vault.warnings()) is warns
+
+
+@pytest.mark.parametrize("ask", [lambda vault: vault.exists(["events/1"]), lambda vault: vault.list("events/")])
+def test_a_node_that_stepped_down_is_not_believed(ask):
+    current = 200, {"data": {**METADATA[1]["data"], "keys": ["1"]}}
+    with ScriptedServer(in_turn(ABSENT), health=ENTERPRISE) as old, ScriptedServer(in_turn(current)) as new:
+        elect(old, new)
+        with opened(old) as vault:
+            assert not ask(vault)
+            elect(new, old)
+            assert list(ask(vault)) == ["events/1"]
+
+
+@pytest.mark.parametrize("tls", [None, "elsewhere"])
+def test_an_active_node_without_verified_tls_gets_no_token(certificate, tls):
+    with (
+        ScriptedServer(in_turn(METADATA), certificate(tls) if tls else ()) as active,
+        ScriptedServer(in_turn(METADATA), certificate("here"), health=ENTERPRISE) as named,
+    ):
+        elect(active, named)
+        trusted = {"ca_cert": str(certificate("here")[0])}
+        with opened(named, timeout=2, **trusted) as vault, pytest.raises(VaultUnavailable, match=r"vault\.url"):
+            vault.exists(["events/1"])
+        assert not named.requests
+        named.leader["is_self"] = True  # a load balancer that selects the active node
+        with opened(named, **trusted) as vault:
+            assert vault.exists(["events/1"])
+        assert not active.requests
+
+
+def test_a_server_without_pagination_is_not_asked_for_each_page():
+    names = [f"{number:05d}" for number in range(5000)]
+    listing = in_turn((200, {"data": {"keys": names}}))
+    with ScriptedServer(listing, health=COMMUNITY) as server, opened(server) as vault:
+        assert len(vault.list("events/")) == 5000 and len(server.requests) == 1
+        listed = vault.list("events/", limit=100)
+        names.append("late")
+        while page := vault.list("events/", after=listed[-1], limit=100):
+            listed += page
+        assert listed == [f"events/{name}" for name in names]
+        assert len(server.requests) == 4
+
+
+def test_a_500_during_a_failover_is_not_the_engines_answer():
+    failover = 500, {"errors": ["local node not active but active cluster node not found"]}
+    with ScriptedServer(in_turn(*[failover] * 6, CREATED)) as server, opened(server, timeout=60) as vault:
+        assert vault._server.submit("post", "pki/sign/a", {}).status == 200
+        assert server.count("pki/sign/a") == 2
+
+
+@pytest.fixture(name="remote_from_a_mac")
+def _remote_from_a_mac(monkeypatch):
+    """Loopback counts as remote, and urllib falls back to the system's proxy settings as on macOS."""
+
+    def read_proxies():
+        return urllib.request.getproxies_environment() or pytest.fail("this crashes a forked process on macOS")
+
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setattr(server_connection, "is_loopback", lambda host: False)
+    monkeypatch.setattr("requests.utils.getproxies", read_proxies)
+    monkeypatch.setattr(
+        "requests.utils.proxy_bypass", lambda host: urllib.request.proxy_bypass_environment(host, read_proxies())
+    )
+
+
+@pytest.mark.usefixtures("remote_from_a_mac")
+def test_system_proxy_settings_are_not_read_and_the_ca_bundle_is(certificate, monkeypatch):
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(certificate("here")[0]))
+    with ScriptedServer(in_turn(METADATA), certificate("here")) as server, opened(server) as vault:
+        assert vault.exists(["events/1"])
+
+
+@pytest.mark.usefixtures("remote_from_a_mac")
+@pytest.mark.parametrize("no_proxy", ["", "127.0.0.0/8"])
+def test_proxy_variables_are_used(no_proxy, monkeypatch):
+    with ScriptedServer(in_turn(METADATA)) as proxy, ScriptedServer(in_turn(METADATA)) as server:
+        monkeypatch.setenv("http_proxy", proxy.url)
+        monkeypatch.setenv("no_proxy", no_proxy)
+        with opened(server) as vault:
+            assert vault.exists(["events/1"])
+        assert (server if no_proxy else proxy).requests

@@ -1,0 +1,63 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""How vault server products differ, derived from ``sys/health``.
+
+Every read must see all earlier writes, so it must be answered by the active node:
+
+- OpenBao 2.7 and later: a standby forwards a request whose ``X-Vault-Index`` names a state that it has not reached.
+- HashiCorp Vault Community and OpenBao before 2.5: a standby forwards every request. Vault rejects the header.
+- Vault Enterprise, OpenBao 2.5 and 2.6: a standby may serve stale reads, so the client connects to the active node.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+#: A storage index that no server has reached.
+_NEWEST = str(2**63 - 1)
+
+
+@dataclass(frozen=True)
+class Product:
+    """What a client must know about a server.
+
+    Attributes:
+        headers: sent with every request.
+        needs_active_node: standbys cannot be made to forward reads.
+        paginates: LIST accepts ``after`` and ``limit``.
+        warning: for the user, or empty.
+    """
+
+    headers: Mapping[str, str] = field(default_factory=dict)
+    needs_active_node: bool = False
+    paginates: bool = True
+    warning: str = ""
+
+
+def identify(health: Mapping[str, Any]) -> Product | None:
+    """The product of a healthy server; None while it lacks the cluster ID without which it ignores the headers."""
+    text = str(health.get("version"))
+    match = re.match(r"([0-9]{1,4})\.([0-9]{1,4})\.", text)
+    version = (int(match[1]), int(match[2])) if match else None
+    # OpenBao starts at 2.0 and does not report ``enterprise``. A Vault that omits it may be either edition.
+    if "enterprise" in health or (version and version < (2, 0)):
+        return Product(needs_active_node=health.get("enterprise") is not False, paginates=False)
+    if version and version < (2, 5):
+        return Product(warning=f"vault.url: OpenBao {version[0]}.{version[1]} is untested; upgrade to 2.7 or later")
+    if version and version < (2, 7):
+        return Product(
+            needs_active_node=True,
+            warning=f"vault.url: standbys of OpenBao {version[0]}.{version[1]} may serve stale reads, so only the "
+            "active node is used; upgrade to 2.7 or later to use any node",
+        )
+    if not health.get("cluster_id"):
+        return None
+    index = base64.b64encode(json.dumps({"cluster": health["cluster_id"], "value": _NEWEST}).encode()).decode()
+    return Product(headers={"X-Vault-Inconsistent": "forward-active-node", "X-Vault-Index": index})

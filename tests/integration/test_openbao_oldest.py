@@ -1,0 +1,92 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""OpenBao before 2.7, whose standbys serve stale reads. ``vault.url`` names a standby."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+import story
+from local_play import Controller
+from openbao_cluster import Cluster, wait
+from openbao_duties import Server
+from outside import key_id
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+
+
+@pytest.fixture(name="scene", scope="module")
+def _scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
+    return story.make_scene(tmp_path_factory.mktemp("oldest"))
+
+
+@pytest.fixture(name="cluster", scope="module")
+def _cluster(scene: story.Scene) -> Iterator[Cluster]:
+    with Cluster(scene.folder / "cluster", 2, product="openbao-oldest") as cluster:
+        cluster.root("POST", "sys/storage/raft/autopilot/configuration", {"server_stabilization_time": "1s"})
+        yield cluster
+
+
+@pytest.fixture(name="vaults", scope="module")
+def _vaults(scene: story.Scene, cluster: Cluster) -> dict[str, dict]:
+    """The option ``vault`` by duty or agent."""
+    server = Server(cluster, scene.agents)
+    (standby,) = set(cluster.nodes) - {cluster.active()}
+    return {who: {**server.log_in(who), "url": standby.url} for who in ("archiver", "restorer", "auditor", *server.ids)}
+
+
+def test_a_key_is_recovered(scene: story.Scene, vaults: dict[str, dict]) -> None:
+    host = scene.machine("mail1")
+    lost = scene.generate(host)
+    scene.archive(host, vault=vaults["archiver"])
+    (host.folder / "mail.key").unlink()
+    request = scene.ask(host, [lost], vault=vaults["restorer"])
+    for agent in scene.agents[:2]:
+        agent.approve(scene.vault_path, request, "mail1", vault=vaults[agent.name])
+    scene.recover(host, request, lost, vault=vaults["restorer"])
+    assert key_id(host.folder / "mail.key") == lost
+
+
+def test_the_status_requires_the_duty_auditor(scene: story.Scene, vaults: dict[str, dict]) -> None:
+    host = scene.machine("mail2")
+    archived = scene.generate(host)
+    scene.archive(host, vault=vaults["archiver"])
+    scene.ask(host, [archived], vault=vaults["restorer"])
+    options = {"recovery_groups": scene.groups(), "find": archived}
+    status = host.run("archive_status", vault=vaults["auditor"], **options)
+    assert status["not_recoverable"] == 0 and [row["key_id"] for row in status["results"]] == [archived]
+    with pytest.raises(VaultForbidden, match="duty auditor"):
+        host.run("archive_status", vault=vaults["archiver"], **options)
+
+
+def test_a_run_warns_once(scene: story.Scene, vaults: dict[str, dict]) -> None:
+    variables = {"keyops_vault": vaults["auditor"], "keyops_recovery_groups": scene.groups()}
+    run = Controller(scene.folder).start_playbook(scene.machine("office"), "status status", variables)
+    assert run.process.wait(240) == 0, run.text()
+    assert run.text().count("[WARNING]: vault.url: standbys of OpenBao 2.6") == 1
+
+
+def test_reads_see_all_writes_before_and_after_a_step_down(cluster: Cluster) -> None:
+    def has_voters() -> bool:
+        return all(
+            node["voter"] for node in cluster.root("GET", "sys/storage/raft/configuration")["data"]["config"]["servers"]
+        )
+
+    cluster.mount("fresh")
+    first = cluster.active()
+    (standby,) = set(cluster.nodes) - {first}
+    options = {"backend": "openbao", "url": standby.url, "mount": "fresh", "ca_cert": str(cluster.ca_cert)}
+    options |= {"validate_certs": True, "auth_method": "token", "token": cluster.root_token}
+    with open_vault({**options, "connections": 1, "timeout": 300}) as vault:
+        for number in range(10, 70):
+            if number == 40:
+                wait(has_voters, "the standby has no vote")
+                cluster.root("PUT", "sys/step-down")
+                wait(lambda: cluster.leader() == standby, "the standby does not take over")
+            path = f"events/{number}"
+            vault.create({path: b"new"})
+            assert vault.read([path]) == {path: b"new"} and vault.list("events/")[-1] == path
