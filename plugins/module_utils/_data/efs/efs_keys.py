@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decrypt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_metadata
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, in_short
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey, Holder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, NoKeyForData
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported, NoKeyForData
 
 #: A crafted volume may name one certificate very often; a token takes its time for each.
 _MOST_TRIED = 64
@@ -38,11 +38,19 @@ def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
     fitting = [(key.serves(holder.key), holder, key) for holder in file.holders for key in keys]
     candidates = [entry[1:] for answer in (True, None) for entry in fitting if entry[0] is answer]
     problem: DataError | None = None
+    refusal: DataUnsupported | None = None
     for holder, key in candidates[:_MOST_TRIED]:
         try:
-            return Opened(key, holder, efs_metadata.open_blob(key.open(holder.key, 0)))
+            blob = key.open(holder.key, 0)
+        except DataUnsupported as error:  # the host's refusal, which says nothing about the key
+            refusal = error
+            continue
+        try:
+            return Opened(key, holder, efs_metadata.open_blob(blob))
         except DataError as error:
             problem = problem or error
+    if refusal is not None:
+        raise refusal
     if problem is not None and any(answer for answer, dummy, dummy_key in fitting):
         raise problem
     names = in_short([str(holder) for holder in file.holders]) or "nobody whose entry can be read"

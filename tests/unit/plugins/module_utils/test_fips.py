@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decrypt
     EncryptedKey,
     RecipientId,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import envelope
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, OptionError
 
@@ -39,6 +40,9 @@ def test_decryption_names_fips_and_oaep_still_works() -> None:
     wrapped = key.public_key().encrypt(content_key, padding.PKCS1v15())
     with pytest.raises(DataUnsupported, match="FIPS"):
         decryptor.open(EncryptedKey(RecipientId(), RSA_PKCS1, wrapped), 16)
+    file: Any = SimpleNamespace(holders=[SimpleNamespace(key=EncryptedKey(RecipientId(), RSA_PKCS1, wrapped))])
+    with pytest.raises(DataUnsupported, match="FIPS"):
+        efs_keys.open_key(file, [decryptor])
     wrapped = key.public_key().encrypt(content_key, padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None))
     assert decryptor.open(EncryptedKey(RecipientId(), RSA_OAEP, wrapped, "sha256", "sha256"), 16) == content_key
 
