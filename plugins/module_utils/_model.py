@@ -73,6 +73,7 @@ class Receipt:
         key_id, usage: of the archived key.
         sealed_key: SHA-256 hex of the sealed key's DER.
         log_number, log_digest: the event log's head that the writer saw.
+        place: the key reference where the key belongs; empty if nowhere; None in a version 1 receipt.
     """
 
     key_id: str
@@ -80,3 +81,4 @@ class Receipt:
     sealed_key: str
     log_number: int
     log_digest: str
+    place: str | None = None

@@ -6,6 +6,8 @@
 
 They hold public facts only, yet decide whether a key may be removed: so the folder is 0700, the files are 0600, and
 a receipt that does not have its one form is an error and never "no receipt".
+
+A receipt also says where its key belongs, so a host recognises a lost key under any inventory name and without a vault.
 """
 
 from __future__ import annotations
@@ -13,14 +15,14 @@ from __future__ import annotations
 import dataclasses
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 
-_FORMAT = "keyops-receipt/1"
+_FORMAT, _WITH_PLACE = "keyops-receipt/1", "keyops-receipt/2"
 _FIELDS = {"key_id": str, "usage": str, "sealed_key": str, "log_number": int, "log_digest": str}
 _DIGEST = re.compile(r"[0-9a-f]{64}")
 _NAME = re.compile(r"[0-9a-f]{64}\.json")
@@ -48,8 +50,7 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
     if existing is None:
         return None
     try:
-        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
-        receipt = Receipt(**{name: value[name] for name in _FIELDS})
+        receipt = _load(existing.content)
         _check(receipt)
     except FormatError as error:
         raise StateError(f"{path}: not a valid receipt ({error}); archive the key again") from error
@@ -92,15 +93,46 @@ def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
     for receipt in receipts:
         _check(receipt)
     _files.make_private_folder(os.path.join(state_dir, "receipts"))
-    _files.replace_all(
-        [
-            _files.NewFile(
-                _make_path(state_dir, receipt.key_id),
-                canonical.dumps({"format": _FORMAT, **dataclasses.asdict(receipt)}),
-            )
-            for receipt in receipts
-        ]
-    )
+    _files.replace_all([_files.NewFile(_make_path(state_dir, receipt.key_id), _dump(receipt)) for receipt in receipts])
+
+
+def normalize_place(key: str) -> str:
+    """The canonical spelling of a key reference. A URI is left as it is."""
+    return "/" + os.path.normpath(key).lstrip("/") if key.startswith("/") else key
+
+
+def find_expected(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
+    """For each of these key references that a receipt names, the ID of the key archived from there last."""
+    located = {receipt.place: receipt.key_id for receipt in sorted(receipts, key=lambda each: each.log_number)}
+    return {key: located[normalize_place(key)] for key in keys if key and normalize_place(key) in located}
+
+
+def read_expected(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
+    """``find_expected`` over all valid receipts, which are read only if there is a key to look up."""
+    return find_expected(read_all(state_dir)[0], keys) if keys else {}
+
+
+def relocate(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
+    """Store where each receipt's key belongs from now on; an empty reference means nowhere."""
+    changed = {
+        receipt.key_id: dataclasses.replace(receipt, place=normalize_place(key))
+        for receipt, key in moves
+        if receipt and receipt.place != normalize_place(key)
+    }
+    write_receipts(state_dir, list(changed.values()))
+
+
+def _load(content: bytes) -> Receipt:
+    # Canonical JSON sorts members, so the format comes first.
+    has_place = content.startswith(f'{{"format":"{_WITH_PLACE}"'.encode())
+    version, fields = (_WITH_PLACE, {**_FIELDS, "place": str}) if has_place else (_FORMAT, _FIELDS)
+    value = canonical.load_object(content, version, fields)
+    return Receipt(**{name: value[name] for name in fields})
+
+
+def _dump(receipt: Receipt) -> bytes:
+    version = {"format": _FORMAT} if receipt.place is None else {"format": _WITH_PLACE, "place": receipt.place}
+    return canonical.dumps({**version, **{name: getattr(receipt, name) for name in _FIELDS}})
 
 
 def _check(receipt: Receipt) -> None:

@@ -151,6 +151,10 @@ warnings:
   returned: always
   type: list
   elements: str
+lost_keys:
+  description: The key ID of each lost key, by key reference.
+  returned: with the error class C(KeyLost)
+  type: dict
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

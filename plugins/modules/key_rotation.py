@@ -16,8 +16,10 @@ description:
     under a name of its own. Certificate and request change together with the key.
   - A successor takes its place when it is whole and has a valid certificate of its own. If it is nonsigning, the vault
     must also have its archive, and this host the receipt.
-  - Only names change, each durably. A run that is killed at any moment leaves the old key, the new one, or both, and
-    the next run finishes the work.
+  - The certificate is validated as in M(keyops.lifecycle.key_certificate), and converted to PEM unless both it and the
+    certificate in use are DER.
+  - Otherwise only names change, each durably. A run that is killed at any moment leaves the old key, the new one, or
+    both, and the next run finishes the work.
   - A switch is reported as changed until O(state=announced) says that the services know the new key. So if a run is
     killed before its handlers, the next run notifies them.
   - An old key that signs is destroyed when the services know the new one, which must be whole and in its place. Its
@@ -40,6 +42,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.policy
   - keyops.lifecycle.rotation
   - keyops.lifecycle.state
   - keyops.lifecycle.step
@@ -113,6 +116,11 @@ results:
       description: Why a successor has to wait.
       type: str
       returned: success
+refused_certificates:
+  description: For each successor whose certificate exists and failed validation, the reason.
+  returned: success, with O(state=switched)
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -124,6 +132,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.POLICY,
     **_options.STATE_DIR,
     **_options.ROTATED_KEYS,
     "state": {"type": "str", "choices": ["switched", "announced"], "default": "switched"},

@@ -167,6 +167,10 @@ results:
             or where its path has no other key or a rotation is under way.
           type: bool
           returned: success
+key_ids:
+  description: For each of O(key_ids), whether it is a present or replaced key of this host, or known to the vault.
+  returned: success
+  type: dict
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

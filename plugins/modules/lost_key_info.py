@@ -17,6 +17,14 @@ description:
   - Run it to see which keys a rebuilt host needs back. C(keyops.lifecycle.request) and
     C(keyops.lifecycle.restore_host) ask for the keys that it reports as lost.
 options:
+  former_host:
+    description: An earlier inventory name of this host. The keys archived under that name belong here, too.
+    type: str
+  key_owner:
+    description: >-
+      If the vault does not know this host, its former name is inferred. It is the host that archived keys of this
+      owner, has one of the paths in O(keys) or O(places), and is no longer in the inventory.
+    type: str
   places:
     description: Only these key references. Without it, every place of the host where an archived key belongs.
     type: list
@@ -137,6 +145,10 @@ results:
       type: list
       elements: str
       returned: always
+unknown_host:
+  description: A message if no key was ever archived from this host. Otherwise, and with O(places), V(null).
+  returned: success
+  type: str
 open_requests:
   description: >-
     The recovery requests that this host has made and whose time is not over, each with C(request_id), C(key_ids) and
@@ -157,6 +169,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.STATE_DIR,
+    "former_host": {"type": "str"},
+    "key_owner": {"type": "str", "no_log": False},
     "places": {"type": "list", "elements": "str"},
     **_options.SOUGHT_KEYS,
 }

@@ -190,6 +190,10 @@ results:
       description: The key's ID on the token in hex. V(null) as RV(results[].key_id).
       type: str
       returned: for keys on tokens
+lost_keys:
+  description: The key ID of each lost key, by key reference.
+  returned: with the error class C(KeyLost)
+  type: dict
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Judges what an issuer gave for a request, before anything uses it. ``judge`` refuses, in this order:
+"""Validates every new certificate, from an issuer or at ``*.next``, before it is used. ``validate`` refuses:
 
 1. what cannot be read, or is the certificate of another key;
 2. what is not valid now;
@@ -10,7 +10,8 @@
 4. what has an extended key usage that the key's usage does not allow, or none where the request asks for some
    (for keys that encrypt, by _usage/usages.py);
 5. an authority's certificate that was not asked for;
-6. what its issuer has not signed, where the issuer's certificate is known.
+6. what its issuer has not signed, where the issuer's certificate is known;
+7. what the policy forbids.
 
 Names and further extensions may differ: an authority has rules of its own. A warning names what it has changed.
 """
@@ -79,6 +80,25 @@ class Issued:
         return end - times.now() < min(time, (end - begin) / 3)
 
 
+@dataclass(frozen=True)
+class Terms:
+    """What a certificate is validated against.
+
+    Attributes:
+        asked: what the CSR says.
+        usage: of the key; without one, steps 3, 4 and 7 do not apply.
+        policy: the option as the user wrote it, or None.
+        issued_by: the issuer's certificate in PEM, or None where it is not known.
+        may_exceed: steps 3 and 4 only warn if the certificate allows what was requested and more.
+    """
+
+    asked: Content
+    usage: str | None
+    policy: object = None
+    issued_by: str | None = None
+    may_exceed: bool = False
+
+
 def read(pem: str) -> Issued:
     """The certificates in a text.
 
@@ -95,27 +115,58 @@ def read(pem: str) -> Issued:
         raise CertificateRefused(f"it is no certificate that can be read: {error}") from error
 
 
-def judge(issued: Issued, asked: Content, usage: str, issued_by: str | None) -> list[str]:
-    """What the issuer has changed of the names and further extensions that were asked for, for people.
-
-    Args:
-        asked: what the request says.
-        usage: of the key.
-        issued_by: the issuer's certificate in PEM, or None where it is not known.
+def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
+    """Warnings about the certificate that is to be stored at ``place``.
 
     Raises:
-        CertificateRefused: see the steps above.
+        CertificateRefused, PolicyRefused: see the steps above.
     """
-    facts = issued.facts
+    facts, asked = issued.facts, terms.asked
     if facts.key_id != asked.key_id:  # 1
         raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
     issued.check_moment()  # 2
-    _judge_key_usage(facts, asked, usage)  # 3
-    _judge_purposes(facts, asked, usage)  # 4
+    excess = _check_usages(facts, terms, terms.usage) if terms.usage else []  # 3, 4
     if issued.shown["ca"] and not asked.certificate_authority:  # 5
         raise CertificateRefused("it makes the key an authority's, which was not asked for")
-    _judge_signatures(issued, issued_by)  # 6
-    return _list_changed(issued, asked)
+    _judge_signatures(issued, terms.issued_by)  # 6
+    changed = [*excess, *_list_changed(issued, asked)]
+    warnings = [f"{place}: the issuer has changed what was asked for: {'; '.join(changed)}"] if changed else []
+    return warnings + (_check_policy(terms.policy, place, terms.usage, issued) if terms.usage else [])  # 7
+
+
+def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str]:
+    try:
+        _judge_key_usage(facts, terms.asked, usage)
+        _judge_purposes(facts, terms.asked, usage)
+    except CertificateRefused as error:
+        pairs = ((terms.asked.key_usage, facts.key_usage), (terms.asked.purposes, facts.extended_key_usage))
+        if not terms.may_exceed or any(asked and given and set(asked).isdisjoint(given) for asked, given in pairs):
+            raise
+        return [str(error)]
+    return []
+
+
+def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> list[str]:
+    """Warnings of the policy; raises PolicyRefused."""
+    if policy is None:
+        return []
+    # Here, so that a play without a policy loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import (
+        policy_enforcement,
+        policy_judge,
+        policy_loading,
+    )
+
+    begin, end = (times.parse(issued.shown[name]) for name in ("not_before", "not_after"))
+    violations = policy_judge.judge_certificate(
+        policy_loading.load_policy(policy),
+        usage,
+        not_before=begin,
+        not_after=end,
+        key_usage=issued.facts.key_usage or (),
+        extended_key_usage=issued.facts.extended_key_usage or (),
+    )
+    return policy_enforcement.refuse_violations((place, violation) for violation in violations)
 
 
 def _judge_key_usage(facts: CertificateFacts, asked: Content, usage: str) -> None:

@@ -15,10 +15,10 @@ A key that is not at its place is lost. Whoever is about to make another one the
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
@@ -41,9 +41,7 @@ _RECORDS = 500
 Expected = dict[str, str]
 
 
-def normalize(place: str) -> str:
-    """One spelling for one place."""
-    return place if reference.is_token(place) else "/" + os.path.normpath(place).lstrip("/")
+normalize = _receipts.normalize_place
 
 
 def find_expected(vault: Vault, host: str) -> Expected:

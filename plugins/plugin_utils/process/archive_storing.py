@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedShare,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
+    places,
     records,
     signing_register,
     stored_shares,
@@ -74,7 +75,7 @@ def store_keys(
     _look_again(task, chunk)  # 5
     archived = [(item.key_id, f"record {written[item.key_id].number}") for item in chunk]
     head = task_events.write(task, "archive", "success", archived, note, new_keys=True)
-    task.call("receipt", {"receipts": [_make_receipt(written[item.key_id], head) for item in chunk]})  # 6
+    task.call("receipt", {"receipts": [_make_receipt(written[item.key_id], head, item.row) for item in chunk]})  # 6
     return written
 
 
@@ -135,8 +136,9 @@ def _look_again(task: ControllerTask, chunk: list[Decision]) -> None:
         signing_alarm.raise_alarm(task, sorted(conflicts))
 
 
-def _make_receipt(record: Record, head: Head) -> dict:
+def _make_receipt(record: Record, head: Head, row: dict) -> dict:
     return {
         **{"key_id": record.key_id, "usage": record.usage, "sealed_key": record.sealed_key},
         **{"log_number": head.number, "log_digest": head.digest},
+        "place": "" if row["container"] == "pkcs12" else places.normalize(row["key"]),
     }

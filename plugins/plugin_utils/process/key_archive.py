@@ -113,7 +113,7 @@ def run(task: ControllerTask) -> dict:
             task, {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)}, expected
         )
     result = {**_make_result(decisions, written), "warnings": warnings}
-    lost_keys.require_none(task, "archive", result, expected)  # 8
+    lost_keys.require_none(task, "archive", result, expected.including(lost_keys.read_receipted(reply)))  # 8
     return result
 
 

@@ -27,12 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key_certificate import HANDED_OVER
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.issued import Issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import host_claims
 
@@ -85,14 +85,14 @@ def run(task: ControllerTask) -> dict:
 
     Raises:
         OptionError: a request says something else than the task, or nothing was issued for a key that needs it.
-        CertificateRefused, PolicyRefused: what was issued is not used; all others are in their places.
+        HostFailed: CertificateRefused or PolicyRefused: what was issued is not used; all others are in their places.
     """
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
     refused = [(plan, plan.refusal) for plan in plans if plan.refusal]
     if not task.check_mode:
         _write(task, plans)
     if refused:
-        _refuse(task, refused)
+        _refuse(task, refused, [_make_row(plan) for plan in plans])
     return {
         "changed": any(plan.problem for plan in plans),
         "results": [_make_row(plan) for plan in plans],
@@ -201,35 +201,11 @@ def _judge(task: ControllerTask, plan: _Plan, asked: _Asked, answer: str) -> _Pl
     place = plan.item["certificate"]
     try:
         after = issued.read(answer)
-        changed = issued.judge(after, asked.content, asked.usage, plan.item["issued_by"])
-        warnings = [f"{place}: the issuer has changed what was asked for: {'; '.join(changed)}"] if changed else []
-        warnings += _compare(task, place, asked.usage, after)
+        terms = issued.Terms(asked.content, asked.usage, task.policy, plan.item["issued_by"])
+        warnings = issued.validate(after, terms, place)
     except Refusal as error:
         return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, refusal=error)
     return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, after, warnings=tuple(warnings))
-
-
-def _compare(task: ControllerTask, place: str, usage: str, after: Issued) -> list[str]:
-    """Warnings of the policy; raises PolicyRefused."""
-    if task.policy is None:
-        return []
-    # Here, so that a play without a policy loads none of it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import (
-        policy_enforcement,
-        policy_judge,
-        policy_loading,
-    )
-
-    begin, end = (times.parse(after.shown[name]) for name in ("not_before", "not_after"))
-    violations = policy_judge.judge_certificate(
-        policy_loading.load_policy(task.policy),
-        usage,
-        not_before=begin,
-        not_after=end,
-        key_usage=after.facts.key_usage or (),
-        extended_key_usage=after.facts.extended_key_usage or (),
-    )
-    return policy_enforcement.refuse_violations((place, violation) for violation in violations)
 
 
 def _write(task: ControllerTask, plans: Sequence[_Plan]) -> None:
@@ -245,7 +221,7 @@ def _write(task: ControllerTask, plans: Sequence[_Plan]) -> None:
         task.call("write", {"write": wanted, "remove": handed})
 
 
-def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]]) -> None:
+def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict]) -> None:
     """Raise the first refusal, with the others' messages."""
     messages = [f"{plan.item['certificate']}: {refusal}" for plan, refusal in refused]
     if task.vault is not None and not task.check_mode:
@@ -255,10 +231,12 @@ def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]]) -> N
         key_ids = [plan.asked.content.key_id if plan.asked else "" for plan, dummy in refused]
         keys = host_claims.list_event_keys(task, list(zip(key_ids, messages)))
         task_events.write(task, "certify", "refused", keys, "a certificate that was issued is not used")
-    raise type(refused[0][1])(
+    message = (
         f"what was issued is not used, and the old state stays: {'; '.join(messages)}. Have it revoked, and the "
         "issuer's rules corrected"
     )
+    failure = {"failed": True, "msg": message, "error_class": type(refused[0][1]).__name__}
+    raise HostFailed({**failure, "changed": any(row["changed"] for row in rows), "results": rows})
 
 
 def _make_row(plan: _Plan) -> dict:
@@ -267,7 +245,7 @@ def _make_row(plan: _Plan) -> dict:
         "key": plan.item["key"],
         "path": plan.item["path"],
         "certificate": plan.item["certificate"],
-        "changed": bool(plan.problem),
+        "changed": bool(plan.problem) and not plan.refusal,
         "problem": plan.problem or None,
         "key_id": plan.asked.content.key_id if plan.asked else None,
         "usage": plan.asked.usage if plan.asked else plan.item["usage"],

@@ -34,10 +34,17 @@ def run(task: ControllerTask) -> dict:
     """The result of key_rotation."""
     reply = task.call("look")
     rows = rotation_rows.check_looked(task, reply)
-    return _announce(task, reply, rows) if task.params["state"] == "announced" else _switch(task, reply, rows)
+    if task.params["state"] == "announced":
+        return _announce(task, reply, rows)
+    verdicts = {row["key"]: row["verdict"] for row in rows if "verdict" in row}
+    relayed = {key: {"digest": verdict.digest, "problem": verdict.problem} for key, verdict in verdicts.items()}
+    result = _switch(task, reply, rows, relayed)
+    warnings = [*(result.get("warnings") or []), *(text for verdict in verdicts.values() for text in verdict.warnings)]
+    refused = [verdict.problem for verdict in verdicts.values() if verdict.problem]
+    return {**result, "refused_certificates": refused, "warnings": warnings}
 
 
-def _switch(task: ControllerTask, reply: HostReply, rows: list[dict]) -> dict:
+def _switch(task: ControllerTask, reply: HostReply, rows: list[dict], verdicts: dict[str, dict]) -> dict:
     coming = [row for row in rows if row["state"] == "ready"]
     going = [row for row in rows if row["state"] in ("ready", "switched")]
     diff = [_diff(row["key"], row["key_id"], row["next_key_id"]) for row in coming]
@@ -49,7 +56,7 @@ def _switch(task: ControllerTask, reply: HostReply, rows: list[dict]) -> dict:
         confirmed = _confirm(task, [row for row in coming if row["needs_archive"]], walked)
         if task.check_mode or not going:
             return {**reply.raw, "changed": bool(going), "results": [_predict(row) for row in rows], "diff": diff}
-        done = task.call("switch", {"confirmed": confirmed})
+        done = task.call("switch", {"confirmed": confirmed, "verdicts": verdicts})
         results = rotation_rows.check_switched(task, done)
     # Also when an earlier run was killed before its event: one too many is better than none.
     changed = [row for row in results if row["changed"]]

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
     lost_keys,
     rotation_decisions,
@@ -35,17 +35,30 @@ def run(task: ControllerTask) -> dict:
     history = _read_history(task, rows)
     results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
     remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, wish, history)]
-    result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, results)}
+    result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
+    result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
     warnings = [*(reply.raw.get("warnings") or []), *remarks]
     return {**result, "warnings": warnings} if warnings else result
 
 
-def _describe_lost(task: ControllerTask, results: Iterable[dict]) -> str | None:
+def _find_named(task: ControllerTask, reply: HostReply, rows: list[dict], key_ids: list[str]) -> dict[str, bool]:
+    """Whether each key ID exists. One that was rotated already does, so that a command can be repeated."""
+    replaced = reply.relay.get("replaced") if isinstance(reply.relay, dict) else None
+    known = {key["key_id"] for row in rows for key in (row, *row["old"])}
+    known.update(map(str, replaced if isinstance(replaced, list) else ()))
+    others = [key_id for key_id in key_ids if key_id not in known]
+    if others and task.vault is not None:
+        objects = {path: key_id for key_id in others for path in (paths.record(key_id, 1), paths.signing_key(key_id))}
+        known.update(objects[path] for path in task.vault.read(objects))
+    return {key_id: key_id in known for key_id in key_ids}
+
+
+def _describe_lost(task: ControllerTask, reply: HostReply, results: Iterable[dict]) -> str | None:
     """What to do about the keys that are lost; a lost key is not rotated."""
     missing = [row["key"] for row in results if row["state"] == "missing"]
-    if not missing or task.vault is None:
-        return None
-    lost = lost_keys.find_belonging(task, missing).named
+    lost = {key: key_id for key, key_id in lost_keys.read_receipted(reply).items() if key in missing}
+    if missing and task.vault is not None:
+        lost.update(lost_keys.find_belonging(task, missing).named)
     return lost_keys.write_message(task, lost) if lost else None
 
 

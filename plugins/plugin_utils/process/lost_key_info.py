@@ -4,15 +4,15 @@
 
 """The controller's half of lost_key_info: what belongs on a host, compared with what lies there.
 
-1. The vault says which archived key belongs at each place (places.py).
-2. The host looks at these places.
+1. The vault says which archived key belongs at each place (places.py, former_hosts.py).
+2. The host looks at these places, and at those that only its receipts know.
 3. Where a named place has its key, or none belongs there, all records say which other keys the host archived from
    there: somebody who asks for a lost key may mean an earlier one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -20,23 +20,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading as readable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import places, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import former_hosts, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 #: Keys whose records are read at once.
 _KEYS = 500
 
 
-def run(task: ControllerTask) -> dict:
-    """The result of lost_key_info."""
-    expected = places.find_expected(task.vault, task.host)  # 1
+def run(task: ControllerTask, inventory: Collection[str] = ()) -> dict:
+    """The result of lost_key_info; ``inventory`` has the names of all hosts."""
     wanted = task.params["places"]
-    named = list(expected) if wanted is None else list(dict.fromkeys(wanted))
     secrets = {places.normalize(item["key"]): item for item in task.params["keys"]}
-    items = [
-        {"passphrase": None, "pin": None, **secrets.get(places.normalize(place), {}), "key": place} for place in named
-    ]
-    reply = task.call("look", keys=items)  # 2
+    expected, named, reply = _look(task, secrets, inventory)  # 1, 2
     seen = {place: _name_state(expected.get(places.normalize(place)), row) for place, row in zip(named, reply.results)}
     settled = {places.normalize(place) for place, state in seen.items() if state not in ("lost", "unreadable")}
     history = _read_history(task.vault, task.host, settled) if wanted is not None and settled else {}  # 3
@@ -53,8 +50,34 @@ def run(task: ControllerTask) -> dict:
         )
     known = records.walk(task.vault, {row["key_id"] for row in results if row["key_id"]})
     results = [{**row, **_describe(known.get(row["key_id"], ()), row["key_id"])} for row in results]
-    described = [{**row, "text": _write_text(row, task.host)} for row in results]
-    return {**reply.raw, "results": described, "open_requests": reply.relay}
+    described = [{**row, "text": _write_text(row, task.host, expected)} for row in results]
+    unknown = former_hosts.describe_unknown(task) if wanted is None and not expected else None
+    return {**reply.raw, "results": described, "open_requests": reply.relay["requests"], "unknown_host": unknown}
+
+
+def _look(
+    task: ControllerTask, secrets: Mapping[str, dict], inventory: Collection[str]
+) -> tuple[places.Expected, list[str], HostReply]:
+    """What belongs on the host, the key references that it has inspected, and its reply."""
+    wanted = task.params["places"]
+    declared = list(dict.fromkeys(secrets if wanted is None else wanted))
+    expected = former_hosts.find_expected(task, declared, inventory)
+    unknown = [key for key in declared if places.normalize(key) not in expected]
+
+    def call(keys: list[str]) -> HostReply:
+        items = [
+            {"passphrase": None, "pin": None, **secrets.get(places.normalize(key), {}), "key": key} for key in keys
+        ]
+        return task.call("look", unknown, keys=items)
+
+    named = list(expected) if wanted is None else declared
+    reply = call(named)
+    claimed = lost_keys.read_receipted(reply)
+    receipted = former_hosts.accept_receipted(task, {key: claimed[key] for key in unknown if key in claimed}, inventory)
+    if receipted and wanted is None:
+        named = [*named, *receipted]
+        reply = call(named)
+    return {**expected, **receipted}, named, reply
 
 
 def _name_state(key_id: str | None, row: dict) -> str:
@@ -78,10 +101,13 @@ def _read_history(vault: Vault, host: str, wanted: set[str]) -> dict[str, list[s
     return {place: sorted(keys, key=keys.__getitem__, reverse=True) for place, keys in archived.items()}
 
 
-def _write_text(row: dict, host: str) -> str:
+def _write_text(row: dict, host: str, expected: places.Expected) -> str:
     """What there is to know before somebody asks for the key, and what is in the way."""
     if row["state"] == "unknown":
-        return f"{row['key']}: the vault has no key that {host} archived from there; see key_archive_info"
+        nearest = suggest(row["key"], expected)
+        return f"{row['key']}: the vault has no key that {host} archived from there{nearest}; see key_archive_info"
+    if row["first_archived"] is None:
+        return f"{row['key']}: key {row['key_id']} was archived, but this vault has no record of it; check keyops_vault"
     certified = "".join(
         f", certificate {certificate['subject']} until {certificate['not_after']}"
         for certificate in row["certificates"][:1]

@@ -39,12 +39,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.signing_register 
 def run(task: ControllerTask) -> dict:
     """The whole process; returns the task's result."""
     if task.vault is None:
-        return dict(_change_keys(task, {}).raw)
+        reply, expected = _change_keys(task, lost_keys.Belonging({}, {}))
+        lost_keys.require_none(task, "provision", reply.raw, expected)
+        return dict(reply.raw)
     if not task.check_mode:
         task.vault.require_writable()  # 1
     expected = lost_keys.find_belonging(task, [item["key"] for item in task.params["keys"]])
     with task_events.refusals_recorded(task, "provision", []):
-        reply = _change_keys(task, {"belongs": sorted(expected.named)} if expected.named else {})  # 2, 3
+        reply, expected = _change_keys(task, expected)  # 2, 3
     result = dict(reply.raw)
     if not task.check_mode:
         _register(task, reply)  # 4
@@ -56,19 +58,29 @@ def run(task: ControllerTask) -> dict:
     return result
 
 
-def _change_keys(task: ControllerTask, relay: dict) -> HostReply:
+def _change_keys(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[HostReply, lost_keys.Belonging]:
+    """The host's reply, and what belongs on the host according to the vault and the receipts."""
     if task.policy is None:
-        return _call_host(task, relay)
+        return _call_host(task, expected)
     # Here, so that a play without a policy loads none of it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_enforcement
 
     warnings = policy_enforcement.check_private_key(task)
-    reply = _call_host(task, relay)
-    return policy_enforcement.add_warnings(reply, [*warnings, *policy_enforcement.warn_of_kept_modes(task, reply)])
+    reply, expected = _call_host(task, expected)
+    warnings = [*warnings, *policy_enforcement.warn_of_kept_modes(task, reply)]
+    return policy_enforcement.add_warnings(reply, warnings), expected
 
 
-def _call_host(task: ControllerTask, relay: dict) -> HostReply:
-    reply = task.call(None, relay or None)
+def _call_host(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[HostReply, lost_keys.Belonging]:
+    reply = task.call(None, None if task.vault is None else {"belongs": sorted(expected.named), "locate": True})
+    if task.vault is not None and "unlocated" in (reply.relay or {}):
+        expected = expected.including(lost_keys.locate(task, reply))
+        reply = task.call(None, {"belongs": sorted(expected.named)})
+    reply = _confirm(task, reply, {"belongs": sorted(expected.named)})
+    return reply, expected.including(lost_keys.read_receipted(reply))
+
+
+def _confirm(task: ControllerTask, reply: HostReply, relay: dict) -> HostReply:
     unconfirmed = (reply.relay or {}).get("unconfirmed", [])
     if not unconfirmed:
         return reply

@@ -60,6 +60,9 @@ def run(task: ControllerTask) -> dict:
         missing |= {row["key"] for row in done[name].get("results", ()) if row.get("action") == "lost"}
         if done[name]["changed"] and not task.check_mode:
             task = replace(task, expected=None)
+        if task.vault is not None and "lost_keys" in done[name]:
+            receipted = {places.normalize(key): key_id for key, key_id in done[name]["lost_keys"].items()}
+            task = replace(task, expected={**receipted, **lost_keys.find_belonging(task, []).expected})
     lost = [result for result in done.values() if result.get("failed")]
     if lost:
         raise HostFailed(_combine(done, lost[0]))

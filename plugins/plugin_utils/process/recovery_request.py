@@ -143,7 +143,8 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
         if key_owner not in owners:
             raise RecordMismatch(
                 f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
-                f"{suggest_alike(key_owner, owners)}"
+                f"{suggest_alike(key_owner, owners)}. Correct keyops_key_owner, or give keyops_former_host if the "
+                "host was renamed"
             )
 
 

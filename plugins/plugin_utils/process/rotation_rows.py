@@ -35,12 +35,23 @@ _TIMES = ("modified", "not_before", "not_after", "replaced")
 
 
 def check_looked(task: ControllerTask, reply: HostReply) -> list[dict]:
-    """The rows of the step ``look``.
+    """The rows of the step ``look``. A successor with a certificate gets a ``verdict``, and waits if it is invalid.
 
     Raises:
         FormatError: they have another form.
     """
-    return _check_rows(task, reply, _check_looked)
+    rows = _check_rows(task, reply, _check_looked)
+    return [_add_verdict(task, reply, item, row) for item, row in zip(task.params["keys"], rows)]
+
+
+def _add_verdict(task: ControllerTask, reply: HostReply, item: dict, row: dict) -> dict:
+    if row["state"] != "ready" or not item["certificate"]:
+        return row
+    # Not at the top: most runs have no successor.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import successor_certificates
+
+    verdict = successor_certificates.validate(task, reply, item, row)
+    return {**row, "state": "waiting" if verdict.problem else "ready", "problem": verdict.problem, "verdict": verdict}
 
 
 def check_switched(task: ControllerTask, reply: HostReply) -> list[dict]:

@@ -22,4 +22,4 @@ keyops_open: >-
 keyops_places: >-
   {{ keyops_requested.results | default([])
      | keyops.lifecycle.recovery_places(keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
-                                        inventory_hostname) }}
+                                        keyops_former_host | default(inventory_hostname)) }}

@@ -5,6 +5,7 @@
 - name: See which certificates are missing
   keyops.lifecycle.key_rotation_info:
     keys: "{{ keyops_rotation_keys | selectattr('key', 'in', dict.fromkeys(keyops_successors | map(attribute='place'))) }}"
+    policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_successors_found
 

@@ -6,6 +6,7 @@
   keyops.lifecycle.key_rotation:
     keys: "{{ keyops_rotation_keys }}"
     vault: "{{ keyops_vault | default(omit) }}"
+    policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_switch
   notify: keyops key rotated
@@ -52,12 +53,12 @@
     msg: "{{ keyops_switch.results | selectattr('state', 'eq', 'waiting') | items2dict('key', 'problem') }}"
   when: keyops_switch.results | selectattr('state', 'eq', 'waiting') | length > 0
 
-- name: Fail where the task file that gets certificates left none
+- name: Fail where a certificate is invalid, or the task file that gets certificates left none
   ansible.builtin.assert:
     that: keyops_switch.results | selectattr('state', 'eq', 'waiting') | length == 0
     fail_msg: >-
-      {{ keyops_rotation_certify | default('') }} left no usable certificate:
+      {{ keyops_rotation_certify ~ ' left' if keyops_rotation_certify is defined else 'There is' }} no usable certificate:
       {{ keyops_switch.results | selectattr('state', 'eq', 'waiting') | map(attribute='problem') | join('; ') }}. The old
-      keys stay in use. Run again when the certificates can be had.
+      keys stay in use. Get valid certificates from the CA and run again.
     quiet: true
-  when: keyops_rotation_certify is defined and not ansible_check_mode
+  when: not ansible_check_mode if keyops_rotation_certify is defined else keyops_switch.refused_certificates | length > 0

@@ -4,14 +4,17 @@
 
 """Archive keys: the host's half, in three steps that the action asks for.
 
-- ``facts``: the keys, all the evidence about them, and what is refused; nothing is changed and no key is fully
-  loaded.
+- ``facts``: the keys, all the evidence about them, and what is refused; no key is changed or fully loaded. The
+  receipt of a key that has moved gets its new location.
 - ``seal``: the keys that the vault does not have: judged again, checked fully, sealed to the groups; the possession
   challenge is answered. What leaves the host is ciphertext and public facts.
 - ``receipt``: the vault has the record: keep the receipt.
 """
 
 from __future__ import annotations
+
+import os
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -50,14 +53,22 @@ def _gather_facts(task: HostTask) -> FlowResult:
     """Relay in: ``{"belongs": [key reference]}``, where the vault says that an archived key belongs.
 
     Relay out: ``{"certificates": {key ID: [base64]}, "heads": [[number, digest]], "opened": [digest]}``: the log's
-    heads in receipts, and the PKCS#12 files whose certificates were judged here.
+    heads in receipts, and the PKCS#12 files whose certificates were judged here. ``"receipted": {key reference: key
+    ID}`` is what the receipts expect where there is no file.
     """
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    no_files = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
+    receipted = _receipts.read_expected(state_dir, no_files)
+    task = replace(task, relay={"belongs": [*task.relay.get("belongs", ()), *receipted]})
     files = KeyReader()
     with open_tokens(task) as on_tokens:
         examined, warnings = examine(task, files, on_tokens)
+    if not task.check_mode:
+        own = [key for key in examined if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12"]
+        _receipts.relocate(state_dir, [(key.receipt, key.item["key"]) for key in own])
     kept = {key.evidence.facts.key_id: _list_certificates(key.evidence) for key in examined if key.evidence}
     heads = {(key.receipt.log_number, key.receipt.log_digest) for key in examined if key.receipt}
-    relay = {"certificates": kept, "heads": sorted(heads), "opened": sorted(files.opened)}
+    relay = {"certificates": kept, "heads": sorted(heads), "opened": sorted(files.opened), "receipted": receipted}
     return FlowResult(False, [_make_row(key) for key in examined], relay=relay, warnings=warnings)
 
 

@@ -11,18 +11,17 @@ whole, and only while it is as it was looked at.
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import os
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
 #: Behind the path of a certificate, where tasks of the user's own put what their issuer gave.
 HANDED_OVER = ".issued"
@@ -79,25 +78,16 @@ def _read(path: str, kind: str) -> tuple[str, str]:
     Raises:
         FileError: it holds something else.
     """
-    existing = _files.read_existing(path, follow_links=True)
-    if existing is None:
+    found = certificate_files.read(path)
+    if found is None:
         return "", ""
-    digest = hashlib.sha256(existing.content).hexdigest()
-    try:
-        parts = certificate_reading.parse(existing.content, path)
-    except FormatError as error:
-        # What a killed program has left of a certificate counts as none.
-        if existing.content.strip() and not existing.content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
-            raise FileError(f"{path}: there is no {kind} in it; it is not touched, so name another path") from error
-        parts = ()
-    if pem.names_private_key(existing.content) or any(part.kind != kind for part in parts):
+    content = found.file.content
+    # What a killed program has left of a certificate counts as none.
+    if found.problem and content.strip() and not content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
+        raise FileError(f"{path}: there is no {kind} in it; it is not touched, so name another path")
+    if pem.names_private_key(content) or any(part.kind != kind for part in found.parts):
         raise FileError(f"{path}: there is more than a {kind} in it; it is not touched, so name another path")
-    return "".join(_write_pem(kind, part.der) for part in parts), digest
-
-
-def _write_pem(kind: str, content: bytes) -> str:
-    label = kind.upper()
-    return f"-----BEGIN {label}-----\n{base64.encodebytes(content).decode()}-----END {label}-----\n"
+    return found.text, found.digest
 
 
 def _write(wanted: Sequence[dict]) -> None:

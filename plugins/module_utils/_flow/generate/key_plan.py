@@ -189,7 +189,7 @@ def decide(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool) 
 
     Args:
         place: where the key is: ``Files`` or ``Tokens``.
-        belongs: whether the vault says that an archived key belongs there.
+        belongs: whether the vault or a receipt says that an archived key belongs there.
 
     Raises:
         KeyExists: there is another key, and ``regenerate`` does not allow to replace it.

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.ke
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.keys_in_files import Files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 
 
@@ -48,6 +49,9 @@ def run(task: HostTask) -> FlowResult:
     task's relay names the places where an archived key belongs. With the step ``prove`` and the relay
     ``{"prove": [key_id]}`` nothing is changed either, and the proofs of existing keys come back.
 
+    ``"receipted": {key reference: key_id}`` in the result's relay names the missing keys that receipts expect. If the
+    task's relay has ``"locate"``, the answer may be ``{"unlocated": {key_id: usage}}``, and nothing was changed.
+
     Raises:
         KeyopsError: as the functions below; nothing was changed unless the disk or a token failed.
     """
@@ -58,25 +62,56 @@ def run(task: HostTask) -> FlowResult:
         places = _Places(wishes, state_dir, only_looks, stack)
         if task.step == "prove":
             return FlowResult(False, [], relay={"proofs": _prove(wishes, places, task.relay["prove"])})
-        return _provision(task, wishes, places)
+        return _provision(task, wishes, places, state_dir)
 
 
-def _provision(task: HostTask, wishes: list[Wish], places: _Places) -> FlowResult:
+def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: str) -> FlowResult:
     existing = places.each(wishes, lambda place, mine: place.survey(mine))  # 2
-    belongs = set(task.relay.get("belongs", ()) if isinstance(task.relay, dict) else ())
+    relay = task.relay if isinstance(task.relay, dict) else {}
+    missing = [wish.key for wish, key in zip(wishes, existing) if key is None]
+    receipts, warnings = _receipts.read_all(state_dir) if missing else ([], [])
+    receipted = _receipts.find_expected(receipts, missing)
+    belongs = {*relay.get("belongs", ()), *receipted}
     decisions = [decide(wish, key, places.of(wish), wish.key in belongs) for wish, key in zip(wishes, existing)]  # 3
-    unconfirmed = _require_confirmed(decisions, task)  # 4
-    if unconfirmed:
-        return FlowResult(False, [report.report_unchanged(decision) for decision in decisions], relay=unconfirmed)
+    question = (relay.get("locate") and _ask_for_locations(decisions, receipts)) or _require_confirmed(
+        decisions, task
+    )  # 4
+    if question:
+        return FlowResult(False, [report.report_unchanged(decision) for decision in decisions], relay=question)
     proofs: dict[str, str] = {}
     if task.check_mode:
         outcomes = [report.report_predicted(decision) for decision in decisions]
     else:
         ends = places.each(decisions, lambda place, mine: _carry_out(place, mine, proofs))  # 5
         outcomes = [report.report_done(decision, key) for decision, key in ends]  # 6
-    warnings = [decision.warning for decision in decisions if decision.warning]
+        _release_receipts(decisions, receipts, state_dir)
+    warnings += [decision.warning for decision in decisions if decision.warning]
     warnings += places.warnings()
-    return replace(report.make_result(outcomes, warnings), relay={"proofs": proofs} if proofs else None)
+    answer = {name: value for name, value in (("proofs", proofs), ("receipted", receipted)) if value}
+    return replace(report.make_result(outcomes, warnings), relay=answer or None)
+
+
+def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> dict | None:
+    """Version 1 receipts name no location: any of them may be of a key that is about to be generated again."""
+    usages = {decision.wish.usage for decision in decisions if decision.action == "create"}
+    present = {decision.existing.facts.key_id for decision in decisions if decision.existing}
+    unlocated = {
+        receipt.key_id: receipt.usage
+        for receipt in receipts
+        if receipt.place is None and receipt.usage in usages and receipt.key_id not in present
+    }
+    return {"unlocated": unlocated} if unlocated else None
+
+
+def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt], state_dir: str) -> None:
+    """A key that was removed or replaced on purpose is not lost. Removing a copy of it changes nothing."""
+    freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none")]
+    gone = {decision.existing.facts.key_id for decision in freed if decision.existing}
+    if gone:
+        receipts = _receipts.read_all(state_dir)[0]
+    keys = {_receipts.normalize_place(decision.wish.key) for decision in freed}
+    released = [each for each in receipts if each.place in keys or (each.place is None and each.key_id in gone)]
+    _receipts.relocate(state_dir, [(receipt, "") for receipt in released])
 
 
 class _Places:

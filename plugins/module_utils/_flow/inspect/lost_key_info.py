@@ -24,20 +24,23 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 def run(task: HostTask) -> FlowResult:
     """A row ``{"key", "exists", "key_id", "problem"}`` for each item of ``keys``.
 
-    Relay out: ``[{"request_id", "key_ids", "expires"}]``, the open requests.
+    Relay in: key references. Relay out: ``{"receipted": {key reference: key ID}, "requests": [{"request_id",
+    "key_ids", "expires"}]}``: what the receipts expect at those references, and the open requests.
     """
     looked = private_key_info.run(
         replace(task, params={**task.params, "search": None, "tokens": [], "authorized_keys": []})
     )
     rows = [_make_row(item, row) for item, row in zip(task.params["keys"], looked.results)]
-    open_ones, warnings = open_requests.load_all(_receipts.choose_state_dir(task.params["state_dir"]))
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    open_ones, warnings = open_requests.load_all(state_dir)
     now = times.now()
     still_open = [
         {"request_id": request.request_id, "key_ids": list(request.request.key_ids), "expires": request.request.expires}
         for request in open_ones
         if now < times.parse(request.request.expires)
     ]
-    return FlowResult(False, rows, relay=still_open, warnings=warnings)
+    relay = {"requests": still_open, "receipted": _receipts.read_expected(state_dir, task.relay)}
+    return FlowResult(False, rows, relay=relay, warnings=warnings)
 
 
 def _make_row(item: dict, row: dict) -> dict:

@@ -24,7 +24,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _mistaken_secrets, _receipts
@@ -123,9 +123,8 @@ def _run(task: HostTask, state_dir: str, on_tokens: Any) -> FlowResult:
     missing = [item for item in missing if item.key_id in opened]
     certificates.update(dict.fromkeys(refused, recovered_certificates.Certificates()))
     if not task.check_mode:
-        _receipts.write_receipts(
-            state_dir, [_make_receipt(recovered, task.relay["head"]) for recovered in opened.values()]
-        )  # 5
+        receipts = [_make_receipt(opened[item.key_id], task.relay["head"]) for item in missing]
+        _write_receipts(state_dir, receipts, [item.options["key"] for item in missing])  # 5
         if new_folder:
             _files.make_private_folder(new_folder)
         _write([item for item in missing if item.path], opened)
@@ -142,6 +141,13 @@ def _run(task: HostTask, state_dir: str, on_tokens: Any) -> FlowResult:
     changed = any(row["changed"] for row in results)
     diff = [*_diff(missing), *recovered_certificates.diff(certificates)]
     return FlowResult(changed, results, diff=diff, relay=relay, warnings=warnings)
+
+
+def _write_receipts(state_dir: str, receipts: list[Receipt], keys: list[str]) -> None:
+    """A key that is recovered to a second location still belongs at its first."""
+    before = {receipt.key_id: receipt.place for receipt in _receipts.read_all(state_dir)[0]} if receipts else {}
+    places = [before.get(receipt.key_id) or _receipts.normalize_place(key) for receipt, key in zip(receipts, keys)]
+    _receipts.write_receipts(state_dir, [replace(receipt, place=place) for receipt, place in zip(receipts, places)])
 
 
 def _open_all(

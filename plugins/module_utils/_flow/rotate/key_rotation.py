@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate impo
     rotation_certificates,
     rotation_evidence,
     rotation_notes,
+    rotation_relay,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files as names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
@@ -91,12 +92,11 @@ class _Key:
 
 
 def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
+    """See the module's docstring, and rotation_relay.py."""
+    return rotation_relay.run_step(_run, task)
 
-    Relay of ``switch``: ``{"confirmed": {key ID: digest of the sealed key}}``. Of ``announced``:
-    ``{"recorded": [key IDs that the vault has archive records of]}``.
-    """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+
+def _run(task: HostTask, state_dir: str) -> FlowResult:
     on_tokens = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     if not on_tokens:
         return _run_on_files(task, task.params["keys"], state_dir)
@@ -138,13 +138,12 @@ def _look(item: dict, state_dir: str) -> _Key:
     if os.path.islink(path):
         raise FileError(f"{path}: it is a symbolic link, and only a file is replaced by its successor; name the file")
     coming = read_facts(names.next_of(path), passphrase)
-    archived = _receipts.read_receipt(state_dir, coming.key_id) is not None if coming else False
-    problem = rotation_certificates.find_problem(item, coming, archived) if coming else None
+    problem = rotation_certificates.find_problem(item) if coming else None
     return _Key(item, path, read_facts(path, passphrase), coming, names.read_begun(state_dir, path), problem)
 
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
-    current = rotation_certificates.read_certificate(key.item["certificate"])[0] if key.item["certificate"] else None
+    current = rotation_certificates.read_certificate(key.item["certificate"]) if key.item["certificate"] else None
     if current and (key.now is None or current["key_id"] != key.now.key_id):
         current = None
     receipt = _receipts.read_receipt(state_dir, key.next.key_id) if key.next else None
@@ -202,6 +201,7 @@ def _switch(key: _Key, state_dir: str) -> dict:
         if key.now is None or key.next is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
         begun = names.Begun(key.path, key.next.key_id, key.now.key_id)
+        rotation_certificates.convert_next(key.item)
         _protect(key)
         rotation_notes.add(state_dir, key.path, key.now.key_id)  # 1
         names.write_begun(state_dir, begun)

@@ -153,19 +153,14 @@ def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
         for key in token.objects
         if key.kind == "private_key" and key.key_id and key.label == names.old_of(label, key.key_id)
     )
-    found_problem = _find_problem(item, token, now, coming, state_dir)
+    found_problem = _find_problem(item, token, now, coming)
     return _Key(item, label, token, now, coming, olds, begun, found_problem)
 
 
-def _find_problem(
-    item: dict, token: OpenToken, now: TokenObject | None, coming: TokenObject | None, state_dir: str
-) -> str | None:
+def _find_problem(item: dict, token: OpenToken, now: TokenObject | None, coming: TokenObject | None) -> str | None:
     if coming is None:
         return None
-    facts = token_facts.facts_of(coming)
-    archived = _receipts.read_receipt(state_dir, facts.key_id) is not None
-    problem = rotation_certificates.find_problem(item, facts, archived)
-    problem = problem or renaming.find_obstacle(coming, token.copies)
+    problem = rotation_certificates.find_problem(item) or renaming.find_obstacle(coming, token.copies)
     if problem is None and now is not None and not _only_signs(now):
         problem = renaming.find_obstacle(now, token.copies)
     return problem
@@ -185,7 +180,7 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     now = token_facts.facts_of(key.now) if key.now else None
     coming = token_facts.facts_of(key.coming) if key.coming else None
     certificate = key.item["certificate"]
-    current = rotation_certificates.read_certificate(certificate)[0] if certificate else None
+    current = rotation_certificates.read_certificate(certificate) if certificate else None
     if current and (now is None or current["key_id"] != now.key_id):
         current = None
     receipt = _receipts.read_receipt(state_dir, coming.key_id) if coming else None
@@ -243,6 +238,7 @@ def _switch(key: _Key, state_dir: str) -> dict:
         if key.token is None or key.now is None or key.coming is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
         begun = names.Begun(key.text, str(key.coming.key_id), str(key.now.key_id))
+        rotation_certificates.convert_next(key.item)
         rotation_notes.add(state_dir, key.text, begun.old_key_id, {str(old.key_id) for old in key.olds})
         names.write_begun(state_dir, begun)
         for path in _list_files(key.item):

@@ -16,15 +16,16 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
+    FileMissing,
     KeyNotFound,
     OptionError,
     TokenError,
     note_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import KEY_FILE_LIMIT, lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import lock_folder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open_tokens import (
     Asked,
     OpenToken,
@@ -32,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open
     named,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem, reference, token_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_moment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
@@ -130,11 +131,13 @@ def _look(item: dict, token: OpenToken | None, check_mode: bool) -> _Pair:
 
 
 def _read_certificate(path: str) -> Any:
-    content = _files.read_file(path, KEY_FILE_LIMIT, follow_links=True)
+    found = certificate_files.read(path)
+    if found is None:
+        raise FileMissing(f"certificate: {path} does not exist; have the certificate issued first")
     try:
-        return x509.load_der_x509_certificate(pem.read_contents(content, pem.CERTIFICATE)[0])
-    except (FormatError, ValueError) as error:
-        raise OptionError(f"certificate: {path} holds no certificate in PEM") from error
+        return x509.load_der_x509_certificate(found.certificates[0].der)
+    except (IndexError, ValueError) as error:
+        raise OptionError(f"certificate: {path} holds no certificate in PEM or DER") from error
 
 
 def _write(pair: _Pair, check_mode: bool) -> bool:

@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Reads the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
+
+Any encoding that certificate_reading.py supports is accepted. Only certificates and CSRs leave the host, as PEM; the
+controller validates them (plugin_utils/issued.py).
+"""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+
+
+@dataclass(frozen=True)
+class CertificateFile:
+    """A file with its certificates and CSRs; ``problem`` says why it has none."""
+
+    file: _files.ExistingFile = field(repr=False)
+    parts: tuple[CertificateFacts, ...]
+    problem: str = ""
+
+    @property
+    def digest(self) -> str:
+        """SHA-256 of the file."""
+        return hashlib.sha256(self.file.content).hexdigest()
+
+    @property
+    def certificates(self) -> list[CertificateFacts]:
+        """The parts without CSRs."""
+        return [part for part in self.parts if part.kind == certificate_parts.CERTIFICATE]
+
+    @property
+    def text(self) -> str:
+        """The parts as PEM (RFC 7468)."""
+        return b"".join(pem.write(part.kind.upper(), part.der) for part in self.parts).decode()
+
+
+def read(path: str) -> CertificateFile | None:
+    """The file at this path, or None if there is none."""
+    existing = _files.read_existing(path, follow_links=True)
+    if existing is None:
+        return None
+    try:
+        return CertificateFile(existing, certificate_reading.parse(existing.content, path))
+    except FormatError as error:
+        return CertificateFile(existing, (), str(error))
