@@ -107,6 +107,18 @@
         keyops_answer_file: >-
           {{ keyops_request_file | regex_replace('[.]request$', '.approval') if keyops_request_file is defined and not ansible_check_mode else '' }}
 
+    - name: Summarize
+      ansible.builtin.import_tasks: tasks/summary.yml
+      vars:
+        keyops_summarized: [approve]
+
+    - name: Fail if one of this agent's shares was not released
+      ansible.builtin.fail:
+        msg: >-
+          {{ keyops_approval.unreleased[:10] | join('; ') }}. The approvals of the other keys are valid. Correct this and run
+          again, or tell the requester to ask another agent.
+      when: keyops_approval.unreleased | length > 0
+
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       run_once: true

@@ -32,7 +32,14 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   tasks:
-    - name: Archive
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.archive
-      when: keyops_keys is defined
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Archive
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.archive
+          when: keyops_keys is defined
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            keyops_summarized: [archive]

@@ -32,7 +32,14 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   tasks:
-    - name: Hand over, then remove
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.deliver
-      when: keyops_exports is defined
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Hand over, then remove
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.deliver
+          when: keyops_exports is defined
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            keyops_summarized: [deliver]

@@ -93,6 +93,7 @@
             keys: [{key_id: "{{ keyops_drill.key_id }}", key: "{{ keyops_drill_key }}"}]
             agent_files: "{{ keyops_agent_files | default(omit) }}"
             state_dir: "{{ keyops_state_dir | default(omit) }}"
+          register: keyops_recovery
 
         - name: Look at it
           keyops.lifecycle.lost_key_info: *look
@@ -121,6 +122,11 @@
             keyops_minutes: >-
               {{ ((now(utc=true) - (keyops_drill.last_archived[:19] | to_datetime('%Y-%m-%dT%H:%M:%S'))).total_seconds() / 60)
                  | round(0, 'ceil') | int }}
+
+    - name: Summarize
+      ansible.builtin.import_tasks: tasks/summary.yml
+      vars:
+        keyops_summarized: [request, recover]
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

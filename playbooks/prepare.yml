@@ -18,3 +18,10 @@
     - name: Install the libraries
       ansible.builtin.include_role:
         name: keyops.lifecycle.prepare
+
+    - name: Summarize
+      ansible.builtin.debug:
+        msg: >-
+          {{ ansible_play_hosts | length }} of {{ ansible_play_hosts_all | length }} host(s) {{ 'would be' if ansible_check_mode else 'are' }}
+          prepared. No key was changed.
+      run_once: true

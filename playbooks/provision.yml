@@ -32,6 +32,13 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   tasks:
-    - name: Generate, archive, request
-      ansible.builtin.import_role:
-        name: keyops.lifecycle.provision
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Generate, archive, request
+          ansible.builtin.import_role:
+            name: keyops.lifecycle.provision
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            keyops_summarized: [provision]

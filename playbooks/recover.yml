@@ -35,10 +35,17 @@
         fail_msg: Needed are keyops_vault and keyops_request_id.
         quiet: true
 
-    - name: Put the keys back
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.recovery
-        tasks_from: recover.yml
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Put the keys back
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.recovery
+            tasks_from: recover.yml
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            keyops_summarized: [recover]
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -20,3 +20,8 @@
   gather_facts: false
   roles:
     - role: keyops.lifecycle.data_recovery
+  post_tasks:
+    - name: Summarize
+      ansible.builtin.import_tasks: tasks/summary.yml
+      vars:
+        keyops_summarized: [request, decrypt]

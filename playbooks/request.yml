@@ -41,6 +41,11 @@
         name: keyops.lifecycle.recovery
         tasks_from: request.yml
 
+    - name: Summarize
+      ansible.builtin.import_tasks: tasks/summary.yml
+      vars:
+        keyops_summarized: [request]
+
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       run_once: true

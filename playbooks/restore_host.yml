@@ -31,6 +31,18 @@
       ansible.builtin.include_role:
         name: keyops.lifecycle.prepare
 
-    - name: Ask for the keys, or put them back
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.recovery
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Ask for the keys, or put them back
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.recovery
+
+        - name: Fail for a host that the vault does not know
+          ansible.builtin.fail:
+            msg: "{{ keyops_known.unknown_host }}"
+          when: keyops_known.unknown_host is not none
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            keyops_summarized: [request, recover]

@@ -34,7 +34,14 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   tasks:
-    - name: Rotate
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.rotate
-      when: keyops_keys is defined
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Rotate
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.rotate
+          when: keyops_keys is defined
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            keyops_summarized: [rotate]

@@ -6,10 +6,7 @@
   ansible.builtin.assert:
     that: keyops_host is defined and keyops_host in groups['all']
     fail_msg: >-
-      {{ 'Say which host of the inventory it is about, -e keyops_host=...' if keyops_host is not defined else
-         keyops_host ~ ' is no host of the inventory. ' ~ ('Upper and lower case count: give -e keyops_host=' ~ keyops_meant
-         if keyops_meant else 'Give one of its hosts, -e keyops_host=...') }}
+      {{ 'keyops_host is missing' if keyops_host is not defined else
+         'The inventory has no host ' ~ [keyops_host] | keyops.lifecycle.unknown_names(groups['all']) | join }}.
+      Name a host with -e keyops_host=NAME.
     quiet: true
-  vars:
-    keyops_meant: >-
-      {{ groups['all'] | select('search', '(?i)^' ~ (keyops_host | default('') | trim | regex_escape) ~ '$') | first | default('') }}

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.lost_key_info import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.lost_key_info import run
 
@@ -16,9 +15,6 @@ class ActionModule(LifecycleAction):
     """Say which archived keys are missing on a host."""
 
     argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
     vault_required = True
     only_reads_vault = True
-
-    def process(self, task: ControllerTask) -> dict:
-        """Pass on the names of the inventory's hosts."""
-        return run(task, frozenset(map(str, self._variables["groups"]["all"])))

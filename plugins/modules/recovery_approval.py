@@ -184,6 +184,11 @@ results:
       type: list
       elements: str
       returned: success
+unreleased:
+  description: For each key whose share could not be released, the reason. Keys of other agents are not listed.
+  returned: success
+  type: list
+  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -257,7 +257,7 @@ def _explain_missing(record: Record, group: RecordedGroup, shares: list[_Voice])
     others = [agent.name for agent in group.agents if agent.name not in approved]
     return (
         f"group {group.name!r} (record {record.number}) has {len(approved)} of {group.threshold} approvals"
-        f" (approved: {', '.join(approved) or 'nobody'}; not yet: {', '.join(others) or 'nobody'})"
+        f" (approved: {', '.join(approved) or 'nobody'}; no valid approval: {', '.join(others) or 'nobody'})"
     )
 
 

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import
 _KEYS = 500
 
 
-def find_expected(task: ControllerTask, declared: Collection[str], inventory: Collection[str]) -> places.Expected:
+def find_expected(task: ControllerTask, declared: Collection[str]) -> places.Expected:
     """What belongs on the host under its present and its former name.
 
     Raises:
@@ -32,7 +32,7 @@ def find_expected(task: ControllerTask, declared: Collection[str], inventory: Co
     """
     own, former = places.find_expected(task.vault, task.host), task.params["former_host"]
     if not former:
-        return own or (_find_by_owner(task, declared, inventory) if task.params["key_owner"] else {})
+        return own or (_find_by_owner(task, declared) if task.params["key_owner"] else {})
     earlier = places.find_expected(task.vault, former)
     if not earlier and former not in (known := _read_owners(task)):
         raise ObjectNotFound(f"former_host: the vault has no key archived from {former!r}{suggest(former, known)}")
@@ -40,10 +40,10 @@ def find_expected(task: ControllerTask, declared: Collection[str], inventory: Co
     return {**{place: key_id for place, key_id in earlier.items() if key_id not in moved}, **own}
 
 
-def accept_receipted(task: ControllerTask, receipted: Mapping[str, str], inventory: Collection[str]) -> places.Expected:
+def accept_receipted(task: ControllerTask, receipted: Mapping[str, str]) -> places.Expected:
     """What the receipts expect, except for keys of other hosts in the inventory."""
     archived = lost_keys.read_records(task, receipted.values())
-    others = set(inventory) - {task.host}
+    others = set(task.hosts) - {task.host}
     return {
         places.normalize(key): key_id
         for key, key_id in receipted.items()
@@ -61,15 +61,15 @@ def describe_unknown(task: ControllerTask) -> str | None:
     nearest = suggest(task.host, known) or suggest(task.host.partition(".")[0], known)
     return (
         f"The vault has no key archived from {task.host!r}{nearest}{mistyped}. If the host was renamed, add "
-        "-e keyops_former_host=NAME; otherwise check keyops_vault. Signing keys have no archive: run provision for them."
+        "-e keyops_former_host=NAME; otherwise check keyops_vault. For signing keys, run provision."
     )
 
 
-def _find_by_owner(task: ControllerTask, declared: Collection[str], inventory: Collection[str]) -> places.Expected:
+def _find_by_owner(task: ControllerTask, declared: Collection[str]) -> places.Expected:
     owner, known = task.params["key_owner"], _read_owners(task)
     if task.host in known:
         return {}
-    gone = [host for host, owners in known.items() if owner in owners and host not in inventory]
+    gone = [host for host, owners in known.items() if owner in owners and host not in task.hosts]
     expected = {host: places.find_expected(task.vault, host) for host in gone}
     matching = sorted(host for host in gone if any(places.normalize(key) in expected[host] for key in declared))
     if len(matching) > 1:

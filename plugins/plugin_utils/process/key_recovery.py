@@ -10,11 +10,12 @@ controller and its vault may lie.
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostFailed
@@ -34,7 +35,7 @@ def run(task: ControllerTask) -> dict:
     items = _make_items(task, request_id)
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
     task, unread = take_approval_files(task, request_id)
-    with task_events.refusals_recorded(task, "recover", key_ids):
+    with task_events.refusals_recorded(task, "recover", key_ids), naming_damaged(unread):
         head = event_log.read_head(task.vault)
         known = vault_contents.read(task, request_id, key_ids, for_agent=None)
         keys = layered_approvals.take_off(task, known.keys)
@@ -46,7 +47,8 @@ def run(task: ControllerTask) -> dict:
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call("close", keys=items)
     result = vault_contents.add_warnings(reply.raw, [*known.problems, *unread, *known_heads.list_warnings(task.vault)])
-    _require_all_back(task, reply.results, result)
+    with naming_damaged(unread):
+        _require_all_back(task, reply.results, result)
     return result
 
 
@@ -63,6 +65,18 @@ def take_approval_files(task: ControllerTask, request_id: str) -> tuple[Controll
 
     vault, problems = request_files.take_approvals(task, request_id, folder)
     return replace(task, vault=vault), problems
+
+
+@contextlib.contextmanager
+def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
+    """A missing quorum names the unusable approval files first: waiting for their agents would not help."""
+    try:
+        yield
+    except HostFailed as error:
+        if not problems or error.result.get("error_class") != QuorumNotReached.__name__:
+            raise
+        message = f"{len(problems)} approval file(s) are damaged or unreadable: {'; '.join(problems)}. Without them, "
+        raise HostFailed({**error.result, "msg": message + str(error)}) from None
 
 
 def _make_items(task: ControllerTask, request_id: str) -> list[dict]:

@@ -12,7 +12,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -29,11 +29,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract im
 _KEYS = 500
 
 
-def run(task: ControllerTask, inventory: Collection[str] = ()) -> dict:
-    """The result of lost_key_info; ``inventory`` has the names of all hosts."""
+def run(task: ControllerTask) -> dict:
+    """The result of lost_key_info."""
     wanted = task.params["places"]
     secrets = {places.normalize(item["key"]): item for item in task.params["keys"]}
-    expected, named, reply = _look(task, secrets, inventory)  # 1, 2
+    expected, named, reply = _look(task, secrets)  # 1, 2
     seen = {place: _name_state(expected.get(places.normalize(place)), row) for place, row in zip(named, reply.results)}
     settled = {places.normalize(place) for place, state in seen.items() if state not in ("lost", "unreadable")}
     history = _read_history(task.vault, task.host, settled) if wanted is not None and settled else {}  # 3
@@ -55,13 +55,11 @@ def run(task: ControllerTask, inventory: Collection[str] = ()) -> dict:
     return {**reply.raw, "results": described, "open_requests": reply.relay["requests"], "unknown_host": unknown}
 
 
-def _look(
-    task: ControllerTask, secrets: Mapping[str, dict], inventory: Collection[str]
-) -> tuple[places.Expected, list[str], HostReply]:
+def _look(task: ControllerTask, secrets: Mapping[str, dict]) -> tuple[places.Expected, list[str], HostReply]:
     """What belongs on the host, the key references that it has inspected, and its reply."""
     wanted = task.params["places"]
     declared = list(dict.fromkeys(secrets if wanted is None else wanted))
-    expected = former_hosts.find_expected(task, declared, inventory)
+    expected = former_hosts.find_expected(task, declared)
     unknown = [key for key in declared if places.normalize(key) not in expected]
 
     def call(keys: list[str]) -> HostReply:
@@ -73,7 +71,7 @@ def _look(
     named = list(expected) if wanted is None else declared
     reply = call(named)
     claimed = lost_keys.read_receipted(reply)
-    receipted = former_hosts.accept_receipted(task, {key: claimed[key] for key in unknown if key in claimed}, inventory)
+    receipted = former_hosts.accept_receipted(task, {key: claimed[key] for key in unknown if key in claimed})
     if receipted and wanted is None:
         named = [*named, *receipted]
         reply = call(named)

@@ -9,10 +9,15 @@ It verifies nothing that the agent must be able to rely on: the host's half does
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import (
+    ControllerTask,
+    HostFailed,
+    HostReply,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
     stored_requests,
     task_events,
@@ -23,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.vault_con
     add_warnings,
     create_approval,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
 
 
 def run(task: ControllerTask) -> dict:
@@ -45,7 +51,7 @@ def _approve(task: ControllerTask) -> dict:
             "head": {"number": head.number, "digest": head.digest},
             "keys": known.keys,
         }
-        reply = task.call("approve", relay)
+        reply = _call(task, relay, known)
     if not task.check_mode and reply.relay["approvals"]:
         # The event comes first, as in recovery_request.py.
         keys = [(key_id, f"agent {task.params['agent']}") for key_id in reply.relay["approvals"]]
@@ -54,3 +60,15 @@ def _approve(task: ControllerTask) -> dict:
             envelope = canonical.decode(approval["envelope"])
             create_approval(task.vault, request_id, key_id, approval["agent_id"], envelope)
     return add_warnings(reply.raw, known.problems)
+
+
+def _call(task: ControllerTask, relay: dict, known: vault_contents.VaultContents) -> HostReply:
+    """Approve; if no record has an agent of this name, the error gets the nearest one."""
+    try:
+        return task.call("approve", relay)
+    except HostFailed as error:
+        valid = [each for series in known.revisions.values() for each in series if isinstance(each, Record)]
+        names = {agent.name for each in valid for group in each.groups for agent in group.agents}
+        if error.result.get("error_class") != AgentUnknown.__name__ or task.params["agent"] in names:
+            raise
+        raise HostFailed({**error.result, "msg": f"{error}{suggest(task.params['agent'], names)}"}) from None

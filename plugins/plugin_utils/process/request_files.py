@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, handovers, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, freezes, handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events, vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import carried
@@ -85,7 +85,7 @@ def take_approvals(task: ControllerTask, request_id: str, folder: str) -> tuple[
     predicted: dict[str, bytes] = {}
     for name in names:
         try:
-            approvals = _read_approvals(carried.load(os.path.join(folder, name)), request_id)
+            approvals = _load_approvals(task.vault, os.path.join(folder, name), request_id)
         except KeyopsError as error:
             problems.append(str(error))
             continue
@@ -115,13 +115,29 @@ def _number(path: str, number: int) -> str:
 _Approvals = dict[tuple[str, str], list[bytes]]
 
 
+def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
+    """Raises FormatError for damaged IDs, too: under another name an approval would never be looked up."""
+    objects = carried.load(path)
+    try:
+        approvals = _read_approvals(objects, request_id)
+        if not approvals and os.path.basename(path).startswith(f"{request_id[:8]}-"):
+            raise FormatError(f"it has no approval of the request {request_id}")
+        walked = records.walk(vault, {key_id for key_id, dummy in approvals})
+        for key_id, agent_id in approvals:
+            if agent_id not in freezes.agents_of(each for each in walked[key_id] if isinstance(each, Record)):
+                raise FormatError(f"no record of key {key_id[:16]}... has the agent {agent_id[:16]}...")
+    except FormatError as error:
+        raise FormatError(f"{path}: {error}; have it sent again") from error
+    return approvals
+
+
 def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals:
     """Those of this request; a folder may have older ones, too."""
     approvals: _Approvals = {}
     for path, content in sorted(objects.items()):
         parts = path.split("/")
         if len(parts) != 5 or parts[0] != "approvals":
-            raise FormatError(f"an approval file has {path[:80]!r}, which is none; have it sent again")
+            raise FormatError(f"{path[:80]!r} is not an approval")
         key_id, agent_id = check_digest(parts[2]), check_digest(parts[3])
         if parts[1] == request_id:
             approvals.setdefault((key_id, agent_id), []).append(content)

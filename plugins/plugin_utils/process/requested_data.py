@@ -44,7 +44,7 @@ def decrypt(task: ControllerTask, request_id: str) -> dict:
     with task_events.refusals_recorded(task, "recover_data", []):
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
     task, unread = key_recovery.take_approval_files(task, request_id)
-    with task_events.refusals_recorded(task, "recover_data", key_ids):
+    with task_events.refusals_recorded(task, "recover_data", key_ids), key_recovery.naming_damaged(unread):
         known = vault_contents.read(task, request_id, key_ids, for_agent=None)
         reply = task.call("decrypt", {"keys": layered_approvals.take_off(task, known.keys)})
         outcome = _check(task, reply.relay)

@@ -29,16 +29,24 @@
     - not keyops_data_before.sealed
     - not ansible_check_mode
 
-- name: Decrypt, and seal the folder
-  keyops.lifecycle.data_recovery:
-    vault: "{{ keyops_vault }}"
-    request_id: "{{ keyops_data_request }}"
-    sources: "{{ keyops_data_places }}"
-    report: "{{ keyops_data_folder }}/report.jsonl"
-    overview: "{{ keyops_data_folder }}/overview.txt"
-    on_failure: report
-    on_missing_key: "{{ keyops_data_on_missing_key }}"
-    seal: *seal
-    agent_files: "{{ keyops_agent_files | default(omit) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_data_recovered
+- name: Recover the data
+  block:
+    - name: Decrypt, and seal the folder
+      keyops.lifecycle.data_recovery:
+        vault: "{{ keyops_vault }}"
+        request_id: "{{ keyops_data_request }}"
+        sources: "{{ keyops_data_places }}"
+        report: "{{ keyops_data_folder }}/report.jsonl"
+        overview: "{{ keyops_data_folder }}/overview.txt"
+        on_failure: report
+        on_missing_key: "{{ keyops_data_on_missing_key }}"
+        seal: *seal
+        agent_files: "{{ keyops_agent_files | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: keyops_data_recovered
+  always:
+    - name: Count the changes of a failed task in the recap
+      ansible.builtin.debug:
+        msg: The task made changes before it failed.
+      changed_when: true
+      when: keyops_data_recovered.failed | default(false) and keyops_data_recovered.changed | default(false)

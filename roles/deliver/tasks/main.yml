@@ -8,14 +8,22 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: Hand the keys over
-  keyops.lifecycle.key_export:
-    exports: "{{ keyops_exports }}"
-    key_owner: "{{ keyops_key_owner }}"
-    vault: "{{ keyops_vault | default(omit) }}"
-    policy: "{{ keyops_policy | default(omit) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_delivered
+- name: Export the keys
+  block:
+    - name: Hand the keys over
+      keyops.lifecycle.key_export:
+        exports: "{{ keyops_exports }}"
+        key_owner: "{{ keyops_key_owner }}"
+        vault: "{{ keyops_vault | default(omit) }}"
+        policy: "{{ keyops_policy | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: keyops_delivered
+  always:
+    - name: Count the changes of a failed task in the recap
+      ansible.builtin.debug:
+        msg: The task made changes before it failed.
+      changed_when: true
+      when: keyops_delivered.failed | default(false) and keyops_delivered.changed | default(false)
 
 - name: Put the certificates beside the keys on the cards
   keyops.lifecycle.hsm_certificate:
@@ -40,6 +48,7 @@
     vault: "{{ keyops_vault | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: keyops_cleared
   when:
     - keyops_remove_delivered | bool
     - keyops_exports | length > 0

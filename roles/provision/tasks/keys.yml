@@ -27,3 +27,5 @@
       ansible.builtin.set_fact:
         keyops_generated: "{{ keyops_provisioned.generated | default(keyops_provisioned) }}"
         keyops_archived: "{{ keyops_provisioned.archived | default({'changed': false, 'skipped': true}) }}"
+      # The recap ignores the changes of a failed task.
+      changed_when: keyops_provisioned is failed and keyops_provisioned is changed

@@ -27,10 +27,10 @@ argument_specs:
         elements: dict
         default: []
       keyops_key_owner:
-        description: The person or service that the keys belong to. The default is C(keyops_former_host), or the host's inventory name.
+        description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str
       keyops_former_host:
-        description: The inventory name under which a renamed host archived its keys.
+        description: The inventory name under which a renamed host archived its keys. It is then the default key owner, too.
         type: str
       keyops_vault:
         description: The vault, as in the modules. Needed when anything is archived or a signing key is made.

@@ -34,6 +34,23 @@
   when:
     - keyops_open | length > 0
 
+- name: Fail where an archived key cannot be restored
+  ansible.builtin.fail:
+    msg: "Not restored: {{ keyops_blocked[:10] | map(attribute='text') | join('; ') }}"
+  vars:
+    keyops_blocked: "{{ keyops_known.results | selectattr('named') | selectattr('state', 'in', ['other', 'unreadable']) | list }}"
+  when: keyops_blocked | length > 0
+
+- name: Fail when keyops_keys names none of the host's archived keys
+  ansible.builtin.fail:
+    msg: >-
+      Nothing was restored: keyops_keys of {{ inventory_hostname }} has none of
+      {{ keyops_known.results[:10] | map(attribute='key') | join(', ') }}. Add them, or name them in keyops_request_places.
+  when:
+    - keyops_known.results | selectattr('state', 'eq', 'lost') | length > 0
+    - keyops_known.results | selectattr('named') | length == 0
+    - keyops_open | length == 0
+
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true

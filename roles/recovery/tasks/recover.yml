@@ -22,15 +22,23 @@
       {{ keyops_requested.results | map(attribute='key_id') | difference(keyops_places | map(attribute='key_id')) }}
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
-- name: Put the keys back
-  keyops.lifecycle.key_recovery:
-    vault: "{{ keyops_vault }}"
-    request_id: "{{ keyops_request_id }}"
-    keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else keyops_places) }}"
-    into: "{{ keyops_recover_into | default(omit) }}"
-    agent_files: "{{ keyops_agent_files | default(omit) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_recovery
+- name: Recover the keys
+  block:
+    - name: Put the keys back
+      keyops.lifecycle.key_recovery:
+        vault: "{{ keyops_vault }}"
+        request_id: "{{ keyops_request_id }}"
+        keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else keyops_places) }}"
+        into: "{{ keyops_recover_into | default(omit) }}"
+        agent_files: "{{ keyops_agent_files | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: keyops_recovery
+  always:
+    - name: Count the changes of a failed task in the recap
+      ansible.builtin.debug:
+        msg: The task made changes before it failed.
+      changed_when: true
+      when: keyops_recovery.failed | default(false) and keyops_recovery.changed | default(false)
 
 - name: Say which certificates stay in the archive
   ansible.builtin.debug:

@@ -23,7 +23,8 @@
   ansible.builtin.assert:
     that: keyops_not_lost | length == 0 and keyops_lost | length > 0
     fail_msg: >-
-      {{ (keyops_not_lost | join('; ')) or ('Nothing is lost that keyops_keys of ' ~ inventory_hostname ~ ' names') }}.
+      {{ (keyops_not_lost | join('; ')) or (keyops_known.unknown_host or '').rstrip('.')
+         or ('Nothing is lost that keyops_keys of ' ~ inventory_hostname ~ ' names') }}.
       Nothing was asked for. A key that was delivered or removed here is not lost: name its place in keyops_request_places.
       keyops_request_key_ids asks for any archived key, and keyops_request_keys for one that goes to another place.
     quiet: true

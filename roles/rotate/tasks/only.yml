@@ -16,4 +16,4 @@
          | flatten(levels=1) }}
     keyops_unknown: >-
       {{ keyops_rotate_only
-         | difference((keyops_keys + keyops_elsewhere) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key')) }}
+         | keyops.lifecycle.unknown_names((keyops_keys + keyops_elsewhere) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key')) }}

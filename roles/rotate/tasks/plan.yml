@@ -15,6 +15,10 @@
   register: keyops_rotation
   when: keyops_rotation_keys | length > 0
 
+- name: See that each ID of keyops_rotate_key_ids exists
+  ansible.builtin.include_tasks: key_ids.yml
+  when: false in (keyops_rotation.key_ids | default({})).values()
+
 - name: Say which keys are due, and why
   ansible.builtin.debug:
     msg: "{{ keyops_due | items2dict('key', 'reasons') }}"

@@ -7,3 +7,4 @@
     keys: "{{ keyops_rotation.results | keyops.lifecycle.retired_keys(keyops_rotation_keys) }}"
     vault: "{{ keyops_vault | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: keyops_removed

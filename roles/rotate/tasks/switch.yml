@@ -2,14 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Let the new keys take their places
-  keyops.lifecycle.key_rotation:
-    keys: "{{ keyops_rotation_keys }}"
-    vault: "{{ keyops_vault | default(omit) }}"
-    policy: "{{ keyops_policy | default(omit) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_switch
-  notify: keyops key rotated
+- name: Switch the keys
+  block:
+    - name: Let the new keys take their places
+      keyops.lifecycle.key_rotation:
+        keys: "{{ keyops_rotation_keys }}"
+        vault: "{{ keyops_vault | default(omit) }}"
+        policy: "{{ keyops_policy | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: keyops_switch
+      notify: keyops key rotated
+  always:
+    - name: Count the changes of a failed task in the recap
+      ansible.builtin.debug:
+        msg: The task made changes before it failed.
+      changed_when: true
+      when: keyops_switch.failed | default(false) and keyops_switch.changed | default(false)
 
 - name: Archive what the new keys' records do not say yet, their certificates
   keyops.lifecycle.key_archive:

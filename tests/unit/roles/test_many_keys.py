@@ -41,7 +41,7 @@ def rotated(keys: list[dict]) -> dict:
 def recovered(keys: list[dict]) -> dict:
     """All of them were lost."""
     rows = [{"key_id": item["key"], "revisions": [{"host": "mail1", "place": item["key"]}]} for item in keys]
-    return {"keyops_requested": {"results": rows}, "inventory_hostname": "mail1"}
+    return {"keyops_requested": {"results": rows}, "inventory_hostname": "post", "keyops_former_host": "mail1"}
 
 
 def certified(keys: list[dict]) -> dict:

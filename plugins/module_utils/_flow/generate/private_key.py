@@ -73,9 +73,8 @@ def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: s
     receipted = _receipts.find_expected(receipts, missing)
     belongs = {*relay.get("belongs", ()), *receipted}
     decisions = [decide(wish, key, places.of(wish), wish.key in belongs) for wish, key in zip(wishes, existing)]  # 3
-    question = (relay.get("locate") and _ask_for_locations(decisions, receipts)) or _require_confirmed(
-        decisions, task
-    )  # 4
+    question = _ask_for_locations(decisions, receipts) if relay.get("locate") else None
+    question = question or _require_confirmed(decisions, task)  # 4
     if question:
         return FlowResult(False, [report.report_unchanged(decision) for decision in decisions], relay=question)
     proofs: dict[str, str] = {}

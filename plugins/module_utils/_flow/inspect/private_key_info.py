@@ -105,7 +105,8 @@ def run(task: HostTask) -> FlowResult:
     receipts, unreadable = _receipts.read_all(state_dir) if searched else ([], [])
     left_out += tokens.not_looked_at if tokens else ()
     not_looked_at = list(dict.fromkeys([*left_out, *unreadable, *gathered.not_looked_at]))
-    more = {"receipts": [asdict(key) for key in receipts]} if searched else {}
+    shown = [{name: value for name, value in asdict(each).items() if name != "place"} for each in receipts]
+    more = {"receipts": shown} if searched else {}
     return FlowResult(
         False, results, extra={**host_search.make_return_values(searched), **more, "not_looked_at": not_looked_at}
     )

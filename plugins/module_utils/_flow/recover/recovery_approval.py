@@ -73,6 +73,7 @@ def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
     extra = {
         **{"request_id": params["request_id"], "key_owner": request.key_owner, "reason": request.reason},
         **{"host": request.host, "requester": requests.requester_of(request)},
+        "unreleased": [str(error) for key_id, error in refused.items() if _is_own(task.relay["keys"], key_id, keys)],
     }
     results.sort(key=lambda row: str(row["key_id"]))
     warnings = [*without_layer, *(f"not approved: {error}" for error in refused.values())]
@@ -146,6 +147,12 @@ def _read_records(texts: list[str], key_id: str) -> tuple[list[record.Record], l
         except FormatError as error:
             problems.append(error)
     return records, problems
+
+
+def _is_own(relayed: dict, key_id: str, keys: release.AgentKeys) -> bool:
+    """Whether a record of the key has this agent."""
+    records = _read_records(relayed.get(key_id, {}).get("records", []), key_id)[0]
+    return any(agent.agent_id == keys.agent_id for each in records for group in each.groups for agent in group.agents)
 
 
 def _combine(problems: list[KeyopsError], key_id: str) -> KeyopsError:

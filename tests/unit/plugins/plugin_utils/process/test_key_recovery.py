@@ -122,7 +122,7 @@ def test_one_approval_is_no_quorum_and_says_who_is_missing(scene: story.Scene) -
     lose(host)
     request_id = scene.ask(host, [key_id])
     scene.agents[0].approve(scene.vault_path, request_id, "mail1")
-    with pytest.raises(QuorumNotReached, match=r"1 of 2.*approved: agent-1.*not yet: agent-2, agent-3"):
+    with pytest.raises(QuorumNotReached, match=r"1 of 2.*approved: agent-1.*no valid approval: agent-2, agent-3"):
         scene.recover(host, request_id, key_id)
     assert not (host.folder / "mail.key").exists()
 

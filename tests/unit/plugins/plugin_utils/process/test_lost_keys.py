@@ -7,11 +7,13 @@
 from __future__ import annotations
 
 import shlex
+from dataclasses import replace
 
 import pytest
 import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyNotFound, ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, places
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
@@ -174,3 +176,44 @@ def test_notes_of_many_keys_fit_a_vault(scene: story.Scene, host: story.Machine)
     places.note(vault, "large", keys, {})
     assert places.find_expected(vault, "large") == keys
     vault.close()
+
+
+@pytest.mark.parametrize(
+    ("mistake", "version"), [("renamed", 1), ("renamed", 2), ("new vault", 1), ("new vault", 2), ("no vault", 2)]
+)
+def test_the_receipt_alone_makes_a_key_lost(host: story.Machine, mistake: str, version: int) -> None:
+    state = str(host.folder / "state")
+    (receipt,) = _receipts.read_all(state)[0]
+    if version == 1:
+        _receipts.write_receipts(state, [replace(receipt, place=None)])
+    lose(host, "mail.key")
+    host.name = "mail1.example.com" if mistake == "renamed" else host.name
+    options = {"new vault": {"vault": {"path": str(host.folder / "ci.db")}}, "no vault": {"vault": None}}.get(
+        mistake, {}
+    )
+    with pytest.raises(KeyLost) as lost:
+        host.run("private_key", keys=[item(host)], **options)
+    assert lost.value.result["lost_keys"] == {item(host)["key"]: receipt.key_id}
+    assert not (host.folder / "mail.key").exists()
+    assert host.run("private_key", keys=[item(host, lost="replace")], **options)["changed"]
+
+
+def test_archiving_upgrades_a_receipt(scene: story.Scene, host: story.Machine) -> None:
+    state = str(host.folder / "state")
+    (receipt,) = _receipts.read_all(state)[0]
+    _receipts.write_receipts(state, [replace(receipt, place=None)])
+    scene.archive(host)
+    assert _receipts.read_all(state)[0] == [receipt]
+
+
+def test_a_rebuilt_host_is_found_by_owner_or_former_name(host: story.Machine) -> None:
+    lose(host, "mail.key")
+    (host.folder / "state").rename(host.folder / "gone")
+    host.name, keys = "post", [{"key": item(host)["key"]}]
+    assert host.run("lost_key_info", keys=keys)["unknown_host"]
+    assert known(host, keys=keys, former_host="mail1")["mail.key"]["state"] == "lost"
+    assert known(host, keys=keys, key_owner="mail1")["mail.key"]["state"] == "lost"
+    with pytest.raises(ObjectNotFound, match="mail1"):
+        known(host, former_host="mial1")
+    host.hosts = ["mail1", "post"]
+    assert known(host, keys=keys, key_owner="mail1") == {}, "mail1 still exists, so these are its keys"

@@ -12,7 +12,9 @@ import pytest
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AgentUnknown,
     FormatError,
+    ObjectNotFound,
     OptionError,
     QuorumNotReached,
     RecoveryError,
@@ -101,3 +103,30 @@ def test_the_files_of_former_agents_are_named(scene: story.Scene, asked: tuple) 
     assert [Path(path).name for path in made["former_agent_files"]] == [
         f"{made['request_id'][:8]}-{leaving.name}.request"
     ]
+
+
+@pytest.mark.parametrize("damage", ["truncated", "request", "key", "agent"])
+def test_a_missing_quorum_names_the_damaged_approval(scene: story.Scene, asked: tuple, damage: str) -> None:
+    host, key_id, request_id, folder = asked
+    approve(scene, 0, request_id, file_of(scene, folder, 0))
+    agent_id = approve(scene, 1, request_id, file_of(scene, folder, 1))["results"][0]["agent_id"]
+    file = file_of(scene, folder, 1).with_suffix(".approval")
+    whole, altered = file.read_text(), {"request": request_id, "key": key_id, "agent": agent_id}.get(damage)
+    file.write_text(whole.replace(altered, altered[::-1]) if altered else whole[:-100])
+    with pytest.raises(QuorumNotReached, match=file.name):
+        scene.recover(host, request_id, key_id, agent_files=str(folder))
+    file.write_text(whole)
+    assert scene.recover(host, request_id, key_id, agent_files=str(folder))["changed"]
+
+
+def test_mistyped_names_get_their_nearest_match(scene: story.Scene, asked: tuple) -> None:
+    host, key_id, request_id, dummy = asked
+    wrong_key, wrong_request = (each[:-1] + ("1" if each[-1] == "0" else "0") for each in (key_id, request_id))
+    with pytest.raises(ObjectNotFound, match=key_id):
+        scene.ask(host, [wrong_key])
+    with pytest.raises(ObjectNotFound, match="mail1"):
+        host.run("recovery_request", key_owner="mial1", reason="a test", **scene.requester(host))
+    with pytest.raises(ObjectNotFound, match=request_id):
+        host.run("key_archive_info", request_id=wrong_request)
+    with pytest.raises(AgentUnknown, match="agent-1"):
+        scene.agents[0].approve(scene.vault_path, request_id, "mail1", agent="agnet-1")

@@ -1,0 +1,11 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Strategies without lockstep ignore run_once; there each host reports its own keys.
+- name: Summarize by key
+  ansible.builtin.debug:
+    msg: >-
+      {{ ([inventory_hostname] if lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') is search('free|host_pinned') else ansible_play_hosts_all)
+         | keyops.lifecycle.run_summary(hostvars, keyops_summarized, ansible_check_mode) }}
+  run_once: true

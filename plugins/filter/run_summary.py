@@ -1,0 +1,147 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""run_summary: the closing lines of a playbook, from the results that the roles have registered.
+
+Only key references, key IDs and outcomes are read, so no option and no secret can reach the summary.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+_SHOWN = 10
+
+
+@dataclass(frozen=True)
+class _Outcome:
+    """What happened to the key of a result's row; ``undone`` if it needs attention instead."""
+
+    row: Mapping
+    text: str
+    undone: bool = False
+
+
+def run_summary(hosts: Iterable[str], hostvars: Mapping, steps: Iterable[str], check_mode: bool = False) -> list[str]:
+    """A line for each of the first keys, those that need attention first; then the number of the others."""
+    readers = [_STEPS[step] for step in steps]
+    keys: dict[tuple[str, str], list[_Outcome]] = {}
+    for host in hosts:
+        variables = hostvars[host]
+        for outcome in (each for read in readers for each in read(variables, check_mode)):
+            keys.setdefault((host, outcome.row.get("key") or outcome.row.get("key_id") or ""), []).append(outcome)
+    ordered = sorted(keys, key=lambda name: not any(outcome.undone for outcome in keys[name]))
+    lines = [_write_line(host, keys[host, key], check_mode) for host, key in ordered[:_SHOWN]]
+    if len(ordered) > _SHOWN:
+        lines.append(f"and {len(ordered) - _SHOWN} more")
+    return lines or ["No key would be changed." if check_mode else "No key was changed."]
+
+
+def _write_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> str:
+    key_id = next((each.row["key_id"][:16] for each in outcomes if each.row.get("key_id")), None)
+    texts = (f"would be {each.text}" if check_mode and not each.undone else each.text for each in outcomes)
+    return f"{' '.join(filter(None, (host, outcomes[0].row.get('key'), key_id)))}: {', '.join(dict.fromkeys(texts))}"
+
+
+def _list_rows(variables: Mapping, name: str) -> list[Mapping]:
+    return list(variables.get(name, {}).get("results") or ())
+
+
+def _read_result(variables: Mapping, name: str, verb: str = "") -> Iterator[_Outcome]:
+    """The outcomes of one registered result. Without a verb, each row names its action."""
+    yield from _read_failure(variables, name)
+    for row in _list_rows(variables, name):
+        if "lost" in (row.get("action"), row.get("state")):
+            yield _Outcome(row, "LOST", True)
+        elif row.get("refusal"):
+            yield _Outcome(row, f"NOT {verb} ({row['refusal']['class']})", True)
+        elif row.get("changed"):
+            yield _Outcome(row, verb or row["action"])
+
+
+def _read_failure(variables: Mapping, name: str) -> Iterator[_Outcome]:
+    result = variables.get(name, {})
+    if result.get("unreachable"):
+        yield _Outcome({}, "UNREACHABLE", True)
+    elif result.get("failed"):
+        yield _Outcome({}, f"FAILED ({result.get('error_class') or 'see above'})", True)
+
+
+def _read_provision(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
+    yield from _read_failure(variables, "keyops_provisioned")
+    for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
+        yield from _read_result(variables.get("keyops_provisioned", {}), part, verb)
+    yield from _read_failure(variables, "keyops_certificates")
+    certified = set(variables.get("keyops_certified", ()))
+    for row in _list_rows(variables, "keyops_certificates"):
+        if row["changed"]:
+            done = check_mode or row["key"] in certified
+            yield _Outcome(row, "certified" if done else "NOT certified", not done)
+
+
+def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
+    yield from _read_failure(variables, "keyops_rotation")
+    switched = {row["key"]: row for row in _list_rows(variables, "keyops_switch")}
+    removed = {row["key"] for row in _list_rows(variables, "keyops_removed") if row["changed"]}
+    for row in _list_rows(variables, "keyops_rotation"):
+        yield from (_Outcome(old, "removed") for old in row["old"] if old["key"] in removed)
+        after = switched.get(row["key"], {})
+        if row["state"] == "current":
+            continue
+        if row["state"] == "missing":
+            yield _Outcome(row, "MISSING", True)
+        elif after.get("changed"):
+            yield _Outcome(after, "rotated")
+        elif check_mode and row["state"] == "due":
+            yield _Outcome(row, "given a successor")
+        else:
+            yield _Outcome(row, f"NOT rotated ({after.get('problem') or 'see above'})", True)
+
+
+def _read_deliver(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+    yield from _read_failure(variables, "keyops_delivered")
+    for row in _list_rows(variables, "keyops_delivered"):
+        if row["changed"]:
+            verb = "given new permissions in" if row["action"] == "adjusted" else "exported to"
+            yield from (_Outcome(key, f"{verb} {row['dest']}") for key in row["keys"])
+    yield from _read_result(variables, "keyops_cards", "given its certificate")
+    yield from _read_result(variables, "keyops_cleared")
+
+
+def _read_request(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+    yield from _read_failure(variables, "keyops_request")
+    yield from (_Outcome(row, "requested") for row in _list_rows(variables, "keyops_request"))
+
+
+def _read_approve(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+    for row in _list_rows(variables, "keyops_approval"):
+        yield _Outcome(row, "approved" if row["groups"] else "NOT approved", not row["groups"])
+
+
+def _read_decrypt(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+    yield from _read_failure(variables, "keyops_data_recovered")
+    used = [row.get("key_ids") or {} for row in _list_rows(variables, "keyops_data_recovered")]
+    for key_id in sorted(set().union(*used)):
+        yield _Outcome({"key_id": key_id}, f"used to decrypt {sum(each.get(key_id, 0) for each in used)} item(s)")
+
+
+_STEPS: dict[str, Callable[[Mapping, bool], Iterator[_Outcome]]] = {
+    "provision": _read_provision,
+    "archive": lambda variables, _check_mode: _read_result(variables, "keyops_archived", "archived"),
+    "rotate": _read_rotate,
+    "deliver": _read_deliver,
+    "request": _read_request,
+    "approve": _read_approve,
+    "recover": lambda variables, _check_mode: _read_result(variables, "keyops_recovery", "recovered"),
+    "decrypt": _read_decrypt,
+}
+
+
+class FilterModule:
+    """The filters of this file."""
+
+    def filters(self) -> dict:
+        """Name to function."""
+        return {"run_summary": run_summary}

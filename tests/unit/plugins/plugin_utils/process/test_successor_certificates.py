@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A certificate at ``*.next`` is read and validated like one from an issuer; Python's ssl is the server."""
+
+from __future__ import annotations
+
+import ssl
+import textwrap
+from pathlib import Path
+
+import pytest
+import rotating
+import story
+
+
+@pytest.fixture
+def host(scene: story.Scene) -> story.Machine:
+    machine = scene.machine("web1")
+    for name in ("web.key", "web.key.next"):
+        scene.generate(machine, name, "authentication")
+    request = {"key": f"{machine.folder}/web.key.next", "path": f"{machine.folder}/web.csr.next", "subject": "CN=web"}
+    machine.run("csr", keys=[{**request, "extended_key_usage": ["serverAuth"]}])
+    return machine
+
+
+def issue(host: story.Machine, *options: object) -> Path:
+    authority, path = rotating.make_authority(host.folder.parent), host.folder / "web.pem.next"
+    request = ("-in", host.folder / "web.csr.next", "-copy_extensions", "copy")
+    story.openssl("x509", "-req", *request, "-CA", authority, "-CAkey", authority, "-out", path, *options)
+    return path
+
+
+def switch(host: story.Machine) -> dict:
+    web = host.folder / "web"
+    item = {"key": f"{web}.key", "usage": "authentication", "certificate": f"{web}.pem", "request": f"{web}.csr"}
+    return host.run("key_rotation", keys=[item])
+
+
+@pytest.mark.parametrize("form", ["der", "utf-16", "indented"])
+def test_a_server_loads_the_pair(host: story.Machine, form: str) -> None:
+    path = issue(host)
+    forms = {
+        "der": story.openssl("x509", "-in", path, "-outform", "DER"),
+        "utf-16": path.read_text().encode("utf-16"),
+        "indented": textwrap.indent(path.read_text(), "  ").encode(),
+    }
+    path.write_bytes(forms[form])
+    assert switch(host)["changed"]
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(host.folder / "web.pem", host.folder / "web.key")
+
+
+@pytest.mark.parametrize(
+    "extension", ["basicConstraints=CA:TRUE", "extendedKeyUsage=codeSigning", "keyUsage=keyAgreement"]
+)
+def test_an_unusable_certificate_leaves_the_old_key(host: story.Machine, extension: str) -> None:
+    before = (host.folder / "web.key").read_bytes()
+    (host.folder / "extensions").write_text(extension)
+    issue(host, "-extfile", host.folder / "extensions")
+    assert len(switch(host)["refused_certificates"]) == 1
+    assert (host.folder / "web.key").read_bytes() == before
+
+
+def test_pkcs7_is_refused_as_it_is_from_an_issuer(host: story.Machine) -> None:
+    path = issue(host)
+    path.write_bytes(story.openssl("crl2pkcs7", "-nocrl", "-certfile", path))
+    result = switch(host)
+    assert result["refused_certificates"] and not result["changed"]
+
+
+def test_a_file_that_changes_after_validation_is_not_used(host: story.Machine) -> None:
+    path = issue(host)
+
+    def truncate(step: str, relay: object) -> object:
+        if step == "switch":
+            path.write_bytes(path.read_bytes()[:100])
+        return relay
+
+    host.on_relay = truncate
+    assert switch(host)["results"][0]["state"] == "waiting"
