@@ -26,6 +26,23 @@
       ansible.builtin.include_role:
         name: keyops.lifecycle.report
 
+    - name: Say what the audit found
+      ansible.builtin.debug:
+        msg: "{{ __keyops_lines.splitlines() }}"
+      vars:
+        __keyops_lines: |-
+          {% set audit = keyops_audit.audit %}
+          {% set total = audit.summary.findings.values() | sum %}
+          {{ audit.summary['keys'] }} key(s) on {{ audit.summary.hosts_audited }} of {{ audit.summary.hosts }} host(s), {{ total }} finding(s).
+          {% if audit.status %}
+          Archived keys: {{ audit.status.counts.recoverable }} recoverable, {{ audit.status.counts.not_recoverable }} not recoverable.
+          {% endif %}
+          {% for row in audit.findings[:10] %}
+          {{ row.severity }} {{ row.id }} {{ row.host or 'vault' }}:{{ row.place }}: {{ row.title }}
+          {% endfor %}
+          {{ (total - 10) ~ ' more are in the report.' if total > 10 else '' }}
+      run_once: true
+
     - name: Fail where the fleet does not pass
       ansible.builtin.include_role:
         name: keyops.lifecycle.audit

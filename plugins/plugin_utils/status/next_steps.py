@@ -60,7 +60,7 @@ def _for_approvals(status: Mapping) -> Iterator[_Step]:
     for row in (row for row in status["requests"] if row["possible"]):
         request, host = f"keyops_request_id={row['id']}", f"keyops_host={row['host']}"
         if row["needed"]:
-            yield _ask(row, "request"), "approve", _AGENT_FILE, request, "keyops_expected_owner=OWNER"
+            yield _ask(row, "request"), "approve", _AGENT_FILE, "keyops_request_id=ID", "keyops_expected_owner=OWNER"
         elif row["drill"]:
             yield "Complete the drill.", "drill", host
         else:
@@ -70,13 +70,15 @@ def _for_approvals(status: Mapping) -> Iterator[_Step]:
         if row["purpose"] == "destroy" and row["held"] == row["key_count"]:
             continue
         if row["needed"]:
-            yield _ask(row, "decision"), "approve_decision", _AGENT_FILE, decision
+            yield _ask(row, "decision"), "approve_decision", _AGENT_FILE, "keyops_decision_id=ID"
         else:
             yield f"Carry out decision {row['id'][:8]}.", "decide", f"keyops_purpose={row['purpose']}", decision
 
 
 def _ask(row: Mapping, what: str) -> str:
-    return f"Ask {row['needed']} of {', '.join(row['awaited'])} to review {what} {row['id'][:8]}."
+    """Agents must get the ID from the requester: anybody with a credential can put a request into the vault."""
+    agents = f"{row['needed']} of {', '.join(row['awaited'])}"
+    return f"Have {agents} review {what} {row['id'][:8]}, with the ID that the requester gives them."
 
 
 def _for_agents(status: Mapping) -> Iterator[_Step]:
