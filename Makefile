@@ -53,9 +53,12 @@ soak: setup without-linux released-demos hashicorp molecule-fleet-hashicorp ## R
 	$(step) "KEYOPS_SEED=$(KEYOPS_SEED)"
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) $(warm) pytest -n 2 --dist loadfile $$(grep -lr '^import soak' tests/integration tests/unit)
 
+# Tests of what only Linux has: Outlook files, EFS images and ACLs on hosts, and the memory that workers share.
+linux_only := keys_at_hand_are_sealed or work_did_not_make or service_still_reads or test_token_cache or all_hosts_is_asked_once
+
 .PHONY: without-linux
 without-linux: setup ## Run the controller's and the agents' unit tests without Linux-only calls and /proc
-	@PYTHONPATH=$(CURDIR)/tests/tools/without_linux $(run) pytest -n 2 tests/unit/plugins/plugin_utils
+	@PYTHONPATH=$(CURDIR)/tests/tools/without_linux $(run) pytest -n 2 -k 'not ($(linux_only))' tests/unit/plugins/plugin_utils
 
 .PHONY: released-demos
 released-demos: setup ## Run each release's own demo against this checkout

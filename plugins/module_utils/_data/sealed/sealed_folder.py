@@ -231,6 +231,8 @@ def _make_read_only(folder: str) -> None:
 
 def _sum_below(folder: str) -> Iterator[tuple[str, str]]:
     for path, dummy in walk(folder):
+        if is_leftover(os.path.relpath(path, folder)):  # the list's own draft has a name without O_TMPFILE, as on NFS
+            continue
         name = os.path.relpath(path, folder)
         if name not in (OUTPUTS, SUMMARY):
             yield name, digest_of(path)

@@ -768,3 +768,11 @@ def test_what_this_work_did_not_make_is_not_signed(case: Case, monkeypatch: pyte
         *("image/one.txt", "image/two.txt", "maildir/subscriptions", "noise", "report.jsonl", "sources.sha256"),
         *(f"maildir/{name}" for name in ("cur/1.host:2,S", "new/2.host", ".Sent/cur/3.host:2,")),
     }
+
+
+def test_a_directory_sealed_without_nameless_files_verifies(case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr("os.O_TMPFILE", raising=False)
+    request_id = case.ask()
+    case.approve(request_id)
+    case.recover(request_id)
+    assert sealed_folder.verify(str(case.folder), None).problems == ()
