@@ -62,6 +62,9 @@ class Server:
     def __init__(self, name: str) -> None:
         self.name, self.closed = name, False
 
+    def warnings(self) -> list[str]:
+        return []
+
     def close(self) -> None:
         self.closed = True
 
