@@ -44,7 +44,8 @@
     - name: Say whose statements are new
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }} new in the vault, signed by:
+          {{ keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }}
+          new in the vault, signed by:
           {{ keyops_merged.results | map(attribute='agent') | join(', ') or 'nobody' }}.
       when: keyops_vault_copy is defined
 

@@ -31,7 +31,7 @@
 
     - name: Summarize the changes
       ansible.builtin.debug:
-        msg: "{{ [headline] + changes[:10] + (['and %d more' % (changes | length - 10)] if changes | length > 10 else []) }}"
+        msg: "{{ [headline, changes[:10], 'and %d more' % (changes | length - 10) if changes | length > 10 else []] | flatten }}"
       vars:
         settings: "{{ keyops_vault_audited.results | default([]) + keyops_vault_engine.results + keyops_vault_made.results }}"
         changes: "{{ settings | selectattr('changed') | map(attribute='path') | list }}"
