@@ -117,7 +117,7 @@
           ansible.builtin.debug:
             msg: >-
               The drill has succeeded: a key that was lost {{ keyops_drill.last_archived }} came back whole
-              {{ '%Y-%m-%dT%H:%M:%SZ' | strftime(utc=true) }}, after {{ keyops_minutes }} minutes.
+              {{ '%Y-%m-%dT%H:%M:%SZ' | strftime(utc=true) }}, within {{ keyops_minutes }} minute(s).
           vars:
             keyops_minutes: >-
               {{ ((now(utc=true) - (keyops_drill.last_archived[:19] | to_datetime('%Y-%m-%dT%H:%M:%S'))).total_seconds() / 60)

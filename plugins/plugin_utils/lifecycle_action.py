@@ -112,6 +112,8 @@ class LifecycleAction(ModuleRunner):
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils import variable_names
 
         failure = {**self._host_changes, **failure, **({"changed": True} if self._host_changes else {})}
+        if "error_class" in failure:  # Ansible's headline would be the host's message, without what was added to it
+            failure.pop("exception", None)
         mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
         return {**failure, "warnings": [*(failure.get("warnings") or []), *mistyped]} if mistyped else failure
 

@@ -88,3 +88,12 @@ def test_decide_merge_and_deposit_fail_while_work_is_left(tmp_path):
     files = f"keyops_deposit_file={firm.deposit_path} keyops_deposit_key={tmp_path}/people/officer.key"
     code, text = run("deposit", f"keyops_deposit_group=notary {files}")
     assert code == 2 and "cannot decrypt 1 key(s)" in text, text
+
+
+def test_a_failed_proof_says_so_in_the_headline(tmp_path):
+    firm = company.Company(tmp_path, company.enrol(tmp_path / "people"))
+    firm.archive("mail1")
+    (firm.people["anna"].folder / "encryption.key").unlink()
+    own = {"keyops_vault": {"path": str(firm.path)}, "keyops_agent": "anna", "keyops_agent_passphrase": ""}
+    code, text = play(tmp_path, "prove", {}, "-e", json.dumps({**own, "keyops_agent_dir": f"{tmp_path}/people/anna"}))
+    assert code == 2 and "A failed proof was recorded" in text.split("[ERROR]")[1].splitlines()[0], text

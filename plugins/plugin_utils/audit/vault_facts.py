@@ -46,6 +46,7 @@ def read_vault(
     known_problems: Iterable[str] = (),
     signing_certificates: Iterable[bytes] = (),
     recovery_groups: Sequence[Mapping] = (),
+    hosts: frozenset[str] = frozenset(),
 ) -> VaultSeen:
     """Everything that the audit needs from the vault.
 
@@ -54,9 +55,9 @@ def read_vault(
         expected_heads: further heads.
         known_problems: marks of problems with the log that are explained.
         signing_certificates: DER, of those who sign events.
-        recovery_groups: as the inventory has them today.
+        recovery_groups, hosts: as the inventory has them today.
     """
-    survey = read_survey(vault, recovery_groups)
+    survey = read_survey(vault, recovery_groups, hosts)
     keys = [found.key for found in survey.keys.values()]
     sound = {key.key_id: key.revisions for key in keys if key.revisions}
     frozen = {key.key_id: _explain_freeze(key.freeze) for key in keys if key.freeze}

@@ -35,7 +35,7 @@ def run(task: ControllerTask) -> dict:
     """
     find, dest, hosts = task.params["find"], task.params["dest"], frozenset([*task.hosts, "localhost"])
     try:
-        survey = read_survey(task.vault, task.params["recovery_groups"])
+        survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
         if survey.keys and not task.params["recovery_groups"]:
             raise OptionError(
                 "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"

@@ -94,7 +94,7 @@ def _read_status(
     if not groups:
         return None, ["whether today's agents can recover the archived keys: no host has keyops_recovery_groups"]
     try:
-        survey = read_survey(task.vault, groups) if has_responded else seen.survey  # keys may be frozen by now
+        survey = read_survey(task.vault, groups, hosts) if has_responded else seen.survey  # keys may be frozen by now
         return status_data.read_status(task.vault, survey, seen.events, hosts, task.inventory), []
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]
@@ -115,11 +115,27 @@ def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:
         [mark.lower() for mark in params["known_log_problems"]],
         read_certificates(params["log_signing_certificates"], "log_signing_certificates"),
         params["recovery_groups"],
+        frozenset(task.hosts),
     )
     if not any(finding.kind is LOG_WENT_BACK for finding in seen.findings):
         seen = replace(seen, findings=(*seen.findings, *_find_rollback(task, lost)))
     task_events.remember_head(task, Head(*seen.head))
-    return replace(seen, belongs=places.find_everywhere(task.vault, [host.name for host in hosts]))
+    return replace(seen, belongs=_find_belonging(task, hosts, seen))
+
+
+def _find_belonging(task: ControllerTask, hosts: tuple[HostSeen, ...], seen: VaultSeen) -> dict[str, places.Expected]:
+    """By host, which key belongs where. Its receipts show which keys it archived under a former name."""
+    names = {host.name for host in hosts}
+    former = {series[-1].host for series in seen.records.values()} - names - set(task.hosts)
+    noted = places.find_everywhere(task.vault, names | former)
+    earlier = {key_id: place for name in sorted(former) for place, key_id in noted.get(name, {}).items()}
+    return {
+        host.name: {
+            **{earlier[item.key_id]: item.key_id for item in host.receipts if item.key_id in earlier},
+            **noted.get(host.name, {}),
+        }
+        for host in hosts
+    }
 
 
 def _find_rollback(task: ControllerTask, explained: Set[str]) -> list[Finding]:

@@ -37,6 +37,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.named import naming_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
+_NOT_REASONS = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
+_AFTER_ROLLBACK = "Approved destructions can be carried out again: compare decisions and holds in the status first."
 #: Where agents write.
 _FOLDERS = ("approvals/", "lifts/")
 #: Names that are listed at once, and statements that are in memory at once: some have half a megabyte.
@@ -56,6 +58,8 @@ def run(task: ControllerTask) -> dict:
     path, reason = task.params["copy"], task.params["accept_rollback"]
     if not path and not reason:
         raise OptionError("copy: is required, unless accept_rollback is given")
+    if reason and reason.strip().lower() in _NOT_REASONS:
+        raise OptionError("accept_rollback: is a reason for the event log, not a switch; omit it to accept nothing")
     if path and not os.path.isabs(path):
         raise OptionError("copy: is not an absolute path")
     result: dict = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
@@ -66,7 +70,7 @@ def run(task: ControllerTask) -> dict:
             result = _merge(task, copy)
     if reason and not result["rejected"]:
         is_accepted = _accept_rollback(task, reason)
-        outcome = f"The rollback {'would be' if task.check_mode else 'was'} accepted."
+        outcome = f"The rollback {'would be' if task.check_mode else 'was'} accepted. {_AFTER_ROLLBACK}"
         summary = [*result["summary"], outcome if is_accepted else "There is no rollback to accept."]
         return {**result, "changed": result["changed"] or is_accepted, "summary": summary}
     return {**result, "warnings": [*result["warnings"], *known_heads.list_warnings(task.vault)]}

@@ -40,6 +40,7 @@ class ArchivedKey:
         missing: paths of sealed keys and shares that these name, and that are absent or damaged.
         holds: reasons of the holds that are in force.
         condemned_by: the decision by which its destruction has begun, if that is not finished.
+        new_host: the host that has it now, if that of its records was renamed.
     """
 
     key_id: str
@@ -49,10 +50,13 @@ class ArchivedKey:
     holds: tuple[str, ...] = ()
     is_destroyed: bool = False
     condemned_by: str | None = None
+    new_host: str | None = None
 
     def is_without_host(self, hosts: Collection[str]) -> bool:
         """Whether it is still archived, and from none of these hosts."""
-        return bool(self.revisions) and not self.is_destroyed and all(item.host not in hosts for item in self.revisions)
+        if self.is_destroyed or self.new_host or not self.revisions:
+            return False
+        return all(item.host not in hosts for item in self.revisions)
 
 
 @dataclass(frozen=True, slots=True)

@@ -99,4 +99,4 @@ def count_keys(number: int) -> str:
 
 def name_key(key: ArchivedKey) -> str:
     """Host and location, as its newest revision has them."""
-    return f"{key.revisions[-1].host}:{key.revisions[-1].place}" if key.revisions else key.key_id[:16]
+    return f"{key.new_host or key.revisions[-1].host}:{key.revisions[-1].place}" if key.revisions else key.key_id[:16]

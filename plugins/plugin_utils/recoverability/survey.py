@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     deposits,
     destroyed_archives,
     freezes,
+    places,
     records,
     stored_shares,
 )
@@ -52,14 +53,21 @@ class Survey:
 
 
 @pause_collector()
-def read_survey(vault: Vault, recovery_groups: Sequence[Mapping]) -> Survey:
+def read_survey(vault: Vault, recovery_groups: Sequence[Mapping], hosts: Collection[str] = ()) -> Survey:
     """Assess every archived key against the option ``recovery_groups``.
+
+    Args:
+        hosts: those of the inventory, to recognize renamed ones.
 
     Raises:
         RecoveryGroupError: as ``read_roster``.
     """
     reader = _Reader(vault)
     keys = list(reader.read_all())
+    if hosts and any(key.is_without_host(hosts) for key in keys):
+        noted = places.find_everywhere(vault, hosts)
+        moved = {key_id: host for host in sorted(hosts) for key_id in noted.get(host, {}).values()}
+        keys = [replace(key, new_host=moved.get(key.key_id)) if key.is_without_host(hosts) else key for key in keys]
     roster = read_roster(vault, recovery_groups, (key.revisions for key in keys if not key.is_destroyed))
     received = deposits.read_received(vault, roster.group_names)
     assessed = {key.key_id: assess(key, roster, received) for key in keys}

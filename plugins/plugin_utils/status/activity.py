@@ -134,7 +134,7 @@ def _describe_drill(request: RecoveryRequest, completed: str) -> dict:
 
 def _list_remaining(survey: Survey, key_ids: Iterable[str], done: Collection[str]) -> list[Recoverability]:
     known = (survey.keys[key_id] for key_id in key_ids if key_id in survey.keys and key_id not in done)
-    return [found for found in known if not found.key.is_destroyed]
+    return [found for found in known if not found.key.is_destroyed and not found.key.condemned_by]
 
 
 def _describe_request(
@@ -164,8 +164,8 @@ def _describe_request(
 def _describe_decision(
     vault: Vault, survey: Survey, decision_id: str, decision: Decision, done: Collection[str]
 ) -> Iterator[dict]:
-    key_ids = [target.key_id for page in decisions.read_targets(vault, decision) for target in page]
-    remaining = _list_remaining(survey, key_ids, done)
+    holds = {target.key_id: target.holds for page in decisions.read_targets(vault, decision) for target in page}
+    remaining = _list_remaining(survey, holds, done)
     remaining = [found for found in remaining if found.key.holds or decision.purpose != "lift_hold"]
     if not remaining:
         return
@@ -175,8 +175,11 @@ def _describe_decision(
     for revision in (revision for revisions in present.values() for revision in revisions):
         votes.count([revision], quorum.has_approved)  # a decision needs a quorum for every revision
     about = {"id": decision_id, "purpose": decision.purpose, "reason": decision.reason, "expires": decision.expires}
-    held = sum(bool(found.key.holds) for found in remaining)
-    yield {**about, "key_count": len(remaining), "held": held, **votes.describe()}
+    # A decision does not count for a key that has got a hold since, even if that was released again.
+    since = decisions.read_holds(vault, present if decision.purpose != "protect" else ())
+    held = sum(len(series) != holds[key_id] for key_id, series in since.items())
+    row = {**about, "key_count": len(remaining), "held": held, **votes.describe()}
+    yield {**row, "possible": row["possible"] and held < len(remaining)}
 
 
 class _Votes:

@@ -45,7 +45,9 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
     matches, known = [], set()
     for found in survey.keys.values():
         certificates = describe_certificates(found.key)
-        names = {name for item in found.key.revisions for name in (item.key_owner, item.host)}
+        names = {
+            name for item in found.key.revisions for name in (item.key_owner, item.host, found.key.new_host) if name
+        }
         names.update(address for row in certificates for address in row["email"])
         known |= names
         if wanted in map(_fold, names) or _has_number(found.key, certificates, digits):
@@ -100,7 +102,8 @@ def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str]) 
     latest = key.revisions[-1] if key.revisions else None
     return {
         "key_id": key.key_id,
-        **{name: getattr(latest, name, None) for name in ("key_owner", "host", "place", "usage", "algorithm")},
+        **{name: getattr(latest, name, None) for name in ("key_owner", "place", "usage", "algorithm")},
+        "host": key.new_host or getattr(latest, "host", None),
         "recoverable": found.is_recoverable,
         "obstacle": found.obstacle,
         "risks": list(found.risks),

@@ -26,6 +26,8 @@ _Step = tuple[str, ...]
 
 def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> list[dict]:
     """``text`` and ``command`` of each step. Words in capitals in a command are for the user to replace."""
+    if status["stale"]:  # any other advice would rest on what may be missing
+        return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
     steps = [*_for_keys(survey), *_for_approvals(status), *_for_agents(status), *_for_deposits(status)]
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(("Test a whole recovery with the real agents.", "drill", "keyops_host=HOST"))
@@ -67,8 +69,6 @@ def _for_approvals(status: Mapping) -> Iterator[_Step]:
             yield f"Complete request {row['id'][:8]} (for data, run recover_data again).", "recover", host, request
     for row in (row for row in status["decisions"] if row["possible"]):
         decision = f"keyops_decision_id={row['id']}"
-        if row["purpose"] == "destroy" and row["held"] == row["key_count"]:
-            continue
         if row["needed"]:
             yield _ask(row, "decision"), "approve_decision", _AGENT_FILE, "keyops_decision_id=ID"
         else:
@@ -106,4 +106,4 @@ def _for_deposits(status: Mapping) -> Iterator[_Step]:
         elif explanations.explain_deposit(row["counts"]):
             files = ("keyops_deposit_file=FILE", "keyops_deposit_key=FILE")
             text = f"Complete any handover in {row['group']}, then write a new deposit."
-            yield text, "deposit", "keyops_deposit_group=GROUP", *files
+            yield text, "deposit", f"keyops_deposit_group={shlex.quote(row['group'])}", *files

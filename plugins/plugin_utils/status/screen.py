@@ -127,11 +127,11 @@ def _write_agent(row: Mapping, now: str) -> str:
 
 def _write_open(row: Mapping, what: str) -> str:
     if not row["possible"]:
-        state = "today's agents cannot complete it"
+        state = "cannot be completed"
     else:
         state = f"waiting for {row['needed']} of {', '.join(row['awaited'])}" if row["needed"] else "ready"
     approved = f"approved by {', '.join(row['approved'])}; " if row["approved"] else ""
-    keys = count_keys(row["key_count"]) + (f", {row['held']} held" if row.get("held") else "")
+    keys = count_keys(row["key_count"]) + (f", {row['held']} held since" if row.get("held") else "")
     return f"{row['id'][:8]} {what}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
 
 

@@ -15,4 +15,5 @@
     keyops_unarchived: >-
       {{ keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key')
          | difference(keyops_to_archive | map(attribute='key')) }}
-  when: keyops_policy is defined
+  # The next task reports an empty policy file.
+  when: keyops_policy | default(none) not in [none, '']

@@ -100,7 +100,14 @@ def audit(vault: MemoryVault) -> Callable[..., dict]:
         params = {**DEFAULTS, "gathered": gathered, **options}
         policy, opened = params.pop("policy", None), params.pop("vault", vault)
         task = ControllerTask(
-            params, opened if use_vault else None, check_mode, "localhost", "ops", call, policy=policy, hosts=["web1"]
+            params,
+            opened if use_vault else None,
+            check_mode,
+            "localhost",
+            "ops",
+            call,
+            policy=policy,
+            hosts=params.pop("inventory", ["web1"]),
         )
         return fleet_audit.run(task)
 

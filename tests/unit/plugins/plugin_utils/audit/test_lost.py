@@ -52,3 +52,10 @@ def test_a_data_recovery_agent_s_certificate_is_watched_and_its_predecessors_are
     findings = audit({"web1": host, "web2": other})["audit"]["findings"]
     expected = [("web2", "/dra.pem", severity)] if severity else []
     assert [(row["host"], row["place"], row["severity"]) for row in findings if row["id"] == "KL016"] == expected
+
+
+def test_the_receipt_shows_the_lost_key_of_a_renamed_host(audit, vault):
+    key, host = made.new_key(), made.Host()
+    host.receipts.append(archive(vault, key))
+    host.key("/k", key, exists=False, key_id=None)
+    assert ("KL031", "renamed", "/k") in list_findings(audit({"renamed": host}, inventory=["renamed"]))

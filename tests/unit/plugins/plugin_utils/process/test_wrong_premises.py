@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
     DestroyedRefused,
     ObjectNotFound,
+    OptionError,
     QuorumNotReached,
     VaultRolledBack,
     VaultUnavailable,
@@ -103,11 +104,16 @@ def test_a_restored_backup_destroys_nothing_until_the_rollback_is_accepted(firm)
     with pytest.raises(VaultRolledBack):
         destroy(firm, decision_id)
     assert firm.read_status()["status"]["stale"] and len(list(known_heads.locate_state().glob("heads/*/*"))) < 40
+    assert not any(step["command"] for step in firm.read_status()["status"]["next"])
+    for word in ("no", "False", "yes"):
+        with pytest.raises(OptionError):
+            merge(firm, accept_rollback=word)
     assert firm.controller.run("fleet_audit", gathered={}, weak_keys="off")["audit"]["findings"][0]["id"] == "KL021"
     assert merge(firm, copy=newer, accept_rollback="a test", check_mode=True)["changed"] and not read_row(firm)["holds"]
     assert merge(firm, copy=newer)["changed"] and not merge(firm, copy=newer)["changed"]
     assert merge(firm, accept_rollback="a test")["changed"] and not merge(firm, accept_rollback="a test")["changed"]
     assert destroy(firm, decision_id) == "held" and not firm.read_status()["status"]["stale"]
+    assert [row["possible"] for row in firm.read_status()["status"]["decisions"]] == [False]
     with open_vault({"path": str(firm.path)}) as vault:
         assert event_log.verify(vault).events[-1].action == "accept_rollback"
 

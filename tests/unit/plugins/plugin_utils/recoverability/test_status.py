@@ -234,3 +234,12 @@ def test_a_key_is_found_by_what_people_know_of_it(firm):
         (row,) = firm.read_status(find=text)["results"]
         assert row["key_id"] == key_id and [event["action"] for event in row["history"]].count("archive") == 2
     assert len(firm.read_status(find="owner")["results"]) == 2
+
+
+def test_a_renamed_host_has_its_keys_after_it_has_archived(firm):
+    firm.controller.hosts = ["mx1"]
+    assert read_row(firm)["without_host"]
+    renamed = story.Machine("mx1", firm.directory / "mail1", firm.path)
+    firm.scene.archive(renamed, key_owner="owner", recovery_groups=firm.groups())
+    (row,) = firm.read_status(find="mx1")["results"]
+    assert (row["host"], row["without_host"], list_findings(firm)) == ("mx1", False, [])
