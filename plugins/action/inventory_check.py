@@ -30,6 +30,9 @@ class ActionModule(LifecycleAction):
         return run(task, [self._read_host(name, variables, own | of_play) for name, variables, own in hosts])
 
     def _read_host(self, name: str, variables: dict, given: set[str]) -> Host:
+        # The credentials for keyops_vault exist only after the role vault has run, and that role generates no keys.
+        if self._variables.get("ansible_role_name") == "keyops.lifecycle.vault":
+            variables = {**variables, "keyops_keys": []}
         return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable), given)
 
     def _explain(self, failure: dict) -> dict:

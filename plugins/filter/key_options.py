@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show_name
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issuers, typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
 
@@ -66,7 +67,7 @@ def key_options(keys: list[dict], module: str, issuer: object = None) -> list[di
 
 def _check_names(options: Mapping, known: set[str], place: str) -> None:
     """A mistyped name would be left out, and the key or its certificate lack what it says."""
-    unknown = sorted(str(name) for name in options if name not in known)
+    unknown = sorted(show_name(name) for name in options if name not in known)
     if unknown:
         meant = suggest(unknown[0], known) or f"; known are {', '.join(sorted(known))}"
         raise AnsibleFilterError(f"{place}: no module takes {', '.join(unknown)}{meant}")

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 #: Characters of a value that a message shows.
@@ -23,7 +24,14 @@ def mask(spec: dict, params: dict) -> dict:
     the spec does not describe, because a secret may be in it: options with a mistyped name, and texts in the place of
     dictionaries (``keys: ['key=/a passphrase=b']``).
     """
-    return {name: _mask_option(spec[name], value) if name in spec else MASK for name, value in params.items()}
+    return {
+        show_name(name): _mask_option(spec[name], value) if name in spec else MASK for name, value in params.items()
+    }
+
+
+def show_name(name: object) -> str:
+    """An option's name in a message. In ``{token:abc}``, without a space, YAML takes the value for part of the name."""
+    return re.sub(r"(?s)[:=\s].+", ":... (write 'name: value', with a space)", str(name))
 
 
 def _mask_option(option: dict, value: object) -> object:

@@ -20,6 +20,8 @@ from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.known_heads import locate_state
 
+#: The path may be masked, too.
+_PAGE = "(docs/supported.md, Masked IDs)"
 _SECRETS = "ansible.module_utils.secrets"
 
 
@@ -38,7 +40,7 @@ def record(module: str, host: str, values: Mapping[str, object], check_mode: boo
     except OSError as error:
         return None, [f"{path} cannot be written ({error.strerror}); set KEYOPS_ID_FILE to a writable file"]
     masked = [name for name, value in values.items() if _is_masked(str(value))]
-    return str(path), [f"Ansible masks part of {name} in its output; read it from {path}" for name in masked]
+    return str(path), [f"Ansible masks part of {name} in its output; read it from {path} {_PAGE}" for name in masked]
 
 
 def _append(path: Path, line: str) -> None:

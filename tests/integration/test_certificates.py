@@ -223,14 +223,18 @@ def test_a_refusal_by_the_pki_engine_keeps_the_other_certificates(
     scene: story.Scene, host: story.Machine, cluster: Cluster
 ) -> None:
     play_vars = variables(scene, host, {"pki": {"role": "tls", "vault": as_root(cluster)}})
-    good = play_vars["keyops_keys"][1]
+    mail, good = play_vars["keyops_keys"][:2]
+    mail["issuer"] = {"pki": {"role": "mail", "vault": as_root(cluster)}}
     request = {"path": str(host.folder / "bad.csr"), "subject": "CN=elsewhere.invalid"}
-    play_vars["keyops_keys"] = [{**good, "key": str(host.folder / "bad.key"), "request": request}, good]
+    play_vars["keyops_keys"] = [{**good, "key": str(host.folder / "bad.key"), "request": request}, good, mail]
     failed = Controller(scene.folder).start_playbook(host, "provision", play_vars)
     assert failed.process.wait(240) == 2 and "IssuerRefused" in failed.text() and "requests[0]" in failed.text()
     public = story.openssl("x509", "-in", host.folder / "tls.pem", "-noout", "-pubkey")
     assert public == story.openssl("pkey", "-in", good["key"], "-pubout")
-    assert not (host.folder / "bad.pem").exists()
+    assert not (host.folder / "bad.pem").exists() and (host.folder / "mail.pem").exists()
+    assert failed.text().count("NOT certified") == 1
+    again = Controller(scene.folder).start_playbook(host, "provision", play_vars)
+    assert again.process.wait(240) == 2 and f"No certificate for {host.folder}/bad.key: " in again.text(), again.text()
 
 
 def test_a_pki_engine_without_an_issuer_is_not_an_outage(

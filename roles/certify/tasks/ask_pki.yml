@@ -13,10 +13,11 @@
         days: "{{ keyops_asked.settings.days | default(omit) }}"
         requests: "{{ keyops_uncertified | map(attribute='1.request') | list }}"
       register: keyops_issued
-  always:
-    - name: Install the certificates that were issued despite the failure
-      keyops.lifecycle.key_certificate:
-        keys: "{{ keyops_uncertified | map('first') | zip(keyops_issued.results) | map('combine') | selectattr('issued') | list }}"
-        vault: "{{ keyops_vault | default(omit) }}"
-        policy: "{{ keyops_policy | default(omit) }}"
-      when: keyops_issued is failed and keyops_issued.results is defined
+  rescue:
+    - name: Note the failure, and go on with the other certificates and issuers
+      ansible.builtin.set_fact:
+        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_paths | join(', ') ~ ': ' ~ keyops_issued.msg] }}"
+      vars:
+        __keyops_paths: >-
+          {{ keyops_uncertified | map('first') | zip_longest(keyops_issued.results | default([]), fillvalue={'issued': none})
+             | rejectattr('1.issued') | map(attribute='0.key') }}

@@ -7,10 +7,11 @@
     file: ask_{{ 'local_authority' if keyops_asked.kind == 'authority' and 'host' not in keyops_asked.settings else keyops_asked.kind }}.yml
 
 - name: Install the certificates
+  when: keyops_asked.kind != 'pki' or keyops_issued.results is defined
   block:
     - name: Put the certificates beside their keys
       keyops.lifecycle.key_certificate:
-        keys: "{{ keyops_wanted if keyops_asked.kind == 'tasks' else keyops_wanted | zip(keyops_issued.results) | map('combine') }}"
+        keys: "{{ keyops_wanted if keyops_asked.kind == 'tasks' else keyops_wanted | zip(keyops_issued.results) | map('combine') | selectattr('issued') }}"
         vault: "{{ keyops_vault | default(omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
       register: keyops_installed

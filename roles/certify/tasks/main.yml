@@ -26,6 +26,10 @@
     keyops_asked: "{{ keyops_issuers[keyops_issuer_number] }}"
   when: not ansible_check_mode and keyops_uncertified | length > 0
 
+- name: Fail where the PKI engine did not sign
+  ansible.builtin.include_tasks: unsigned.yml
+  when: __keyops_unsigned | default([]) | length > 0
+
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true

@@ -132,3 +132,9 @@ def test_rotation_takes_keys_with_the_path_of_their_request():
         {"key": "/k/b.key", "usage": "signature", "archive": False, "request": "/k/b.csr"},
         {**keys[3], "archive": True},
     ]
+
+
+def test_a_passphrase_without_a_space_is_not_shown():
+    with pytest.raises(AnsibleFilterError) as raised:
+        key_options([{"key": "/a.key", "passphrase:hunter2": None}], "private_key")
+    assert "hunter2" not in str(raised.value)

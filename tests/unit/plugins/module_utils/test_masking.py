@@ -48,3 +48,9 @@ def test_the_rest_is_shown_as_it_is() -> None:
 def test_secrets_in_names_each_place() -> None:
     params = {"keys": [{"key": "/a", "passphrase": SECRET}, {"key": "/b"}, "x", {"passphrase": 7}]}
     assert list(_masking.find_secrets(ARGUMENT_SPEC, params)) == [("keys.passphrase", SECRET), ("keys.passphrase", 7)]
+
+
+def test_a_value_that_became_part_of_a_name_is_masked():
+    spec = {"vault": {"type": "dict", "options": {"token": {"type": "str", "no_log": True}}}}
+    masked = str(_masking.mask(spec, {"vault": {"token:hunter2": None, "token=hunter2": None}, "pin hunter2": None}))
+    assert "hunter2" not in masked and "token:" in masked

@@ -1,0 +1,3 @@
+---
+security_fixes:
+  - "An option written without a space, such as ``{token:abc}``, no longer shows its value in the error message."
