@@ -20,7 +20,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 
-_RECEIPT = {"format", "key_id", "usage", "sealed_key", "log_number", "log_digest"}
+_RECEIPT = {"place", "format", "key_id", "usage", "sealed_key", "log_number", "log_digest"}
 _OPEN_REQUEST = {"format", "envelope", "one_time_key", "recovered"}
 _HIDDEN = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 

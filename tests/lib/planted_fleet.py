@@ -15,6 +15,7 @@ import hashlib
 import io
 import json
 import os
+import ssl
 import subprocess
 import tarfile
 from dataclasses import dataclass, field
@@ -300,12 +301,26 @@ def _record(key: object, place: str, agents: tuple[RecordedAgent, ...]) -> Recor
     )
 
 
+def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> None:
+    """The founders are still the agents of one host."""
+    path, members = world.folder / "inventory.json", ("encryption_certificate", "signing_certificate")
+    listed = [
+        {"name": agent.name, **dict.fromkeys(members, ssl.DER_cert_to_PEM_cert(agent.signing_certificate))}
+        for agent in agents
+    ]
+    inventory = json.loads(path.read_text())
+    inventory["all"]["hosts"][host]["keyops_recovery_groups"] = [{"name": "founders", "threshold": 3, "agents": listed}]
+    path.write_text(json.dumps(inventory))
+
+
 def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> None:
     agents = (_agent("old-ann", -30), _agent("old-ben", 10), _agent("cleo", 300))
+    _add_group(world, "host3", agents)
     signs, quorum, half, gone = world.keys["signs"], made.new_key(), made.new_key(), made.new_key()
     for key, place in ((signs, "host2:/srv/signs.key"), (quorum, "host3:/srv/quorum.key")):
         new = _record(key, place, agents)
-        vault.create(dict.fromkeys(records.parts_of(new), b"sealed"))
+        shares = {paths.share(agent.agent_id, agent.share): agent.name.encode() for agent in agents}
+        vault.create({paths.sealed_key(new.sealed_key): b"sealed" + made.spki(key), **shares})
         records.add(vault, new)
     half_record = _record(half, "host3:/srv/half.key", agents)
     records.add(vault, half_record)

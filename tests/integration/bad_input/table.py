@@ -143,7 +143,7 @@ OPTIONS = [
     ),
     Row("request: no keys", "OptionError", ("keys",), lambda b: b.ask(keys=[])),
     Row("request: short key ID", "OptionError", ("key_id", "64"), lambda b: b.ask(key_id="1234")),
-    Row("request: unknown key ID", "ObjectNotFound", ("key_archive_info",), lambda b: b.ask(key_id="0" * 64)),
+    Row("request: unknown key ID", "ObjectNotFound", ("keyops_find",), lambda b: b.ask(key_id="0" * 64)),
     Row("request: other owner", "RecordMismatch", ("mail1",), lambda b: b.ask(key_owner="mallory")),
     Row("request: nonsense time", "OptionError", ("expires_in", "24h"), lambda b: b.ask(expires_in="tomorrow")),
     Row("request: no time", "OptionError", ("expires_in", "24h"), lambda b: b.ask(expires_in="0m")),

@@ -165,7 +165,7 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "csr keys.extended_key_usage": [
         ("[ServerAuth, client_auth, 1.2.3]", Taken(["serverAuth", "clientAuth", "1.2.3"])),
     ],
-    "the playbooks keyops_host": [("MAIL1", Refused("keyops_host=mail1"))],
+    "the playbooks keyops_host": [("MAIL1", Refused("did you mean mail1?"))],
 }
 
 
