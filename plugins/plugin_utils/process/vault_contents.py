@@ -13,7 +13,13 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freezes, records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
+    decisions,
+    destroyed_archives,
+    freezes,
+    records,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
@@ -59,6 +65,8 @@ def read(task: ControllerTask, request_id: str, key_ids: list[str], for_agent: s
     )
     shares = read_shares(task.vault, usable, for_agent) if for_agent else {}
     sealed = {} if for_agent else _read_sealed_keys(task.vault, usable)
+    # A restored backup may bring back a destroyed key together with an open request for it.
+    destroyed_archives.refuse(decisions.find_condemned(task.vault, [key_id for key_id in sealed if sealed[key_id]]))
     contents = {
         key_id: {
             "records": [canonical.encode(record.dump(revision)) for revision in revisions],

@@ -159,6 +159,18 @@ def test_a_revived_key_is_destroyed_again_even_after_its_decision_expired(firm, 
     assert destroy(firm, decision_id) == read_row(firm)["obstacle"] == "destroyed"
 
 
+def test_a_request_in_the_backup_does_not_recover_a_revived_key(firm):
+    host = firm.scene.machine("new")
+    request_id = firm.scene.ask(host, [firm.key_id], owner="owner")
+    for name in ("anna", "ben"):
+        firm.people[name].approve(firm.path, request_id, "owner")
+    with lost_by_a_restore(firm) as newer:
+        destroy(firm, decide(firm))
+    merge(firm, copy=newer)
+    with pytest.raises(DestroyedRefused):
+        firm.scene.recover(host, request_id, firm.key_id)
+
+
 def test_a_mark_without_a_quorum_is_not_merged(firm):
     decision_id = firm.ask_decision("destroy", firm.key_id)
     with lost_by_a_restore(firm) as newer, open_vault({"path": str(firm.path)}) as vault:
