@@ -52,7 +52,7 @@ class ScriptedServer:
     requests: list = field(default_factory=list)
 
     def __enter__(self):
-        self._server = ThreadingHTTPServer(("127.0.0.1", 0), self._handler())
+        self._server = _listen(self._handler())
         self._server.daemon_threads = True
         if self.certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -135,3 +135,14 @@ class ScriptedServer:
 
 def hang(seconds):
     time.sleep(seconds)
+
+
+_USED_PORTS = set()
+
+
+def _listen(handler):
+    """On a port that no earlier server had: the client remembers a server's product and token by its URL."""
+    while (server := ThreadingHTTPServer(("127.0.0.1", 0), handler)).server_port in _USED_PORTS:
+        server.server_close()
+    _USED_PORTS.add(server.server_port)
+    return server
