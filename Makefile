@@ -20,9 +20,6 @@ with_leak_hunt := static ansible-lint unit-host
 side_by_side := integration unit molecule-fleet molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
 at_once := $(MAKE) --output-sync=target -o setup -o newest-environment
 step = @printf '\n== %s ==\n'
-# One seed for all that a run leaves to chance; KEYOPS_SEED=... repeats it.
-KEYOPS_SEED := $(or $(KEYOPS_SEED),$(shell date +%s))
-export KEYOPS_SEED
 
 .PHONY: help
 help: ## Show the targets
@@ -50,7 +47,6 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 
 .PHONY: soak
 soak: setup without-linux released-demos hashicorp molecule-fleet-hashicorp ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
-	$(step) "KEYOPS_SEED=$(KEYOPS_SEED)"
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) $(warm) pytest -n 2 --dist loadfile $$(grep -lr '^import soak' tests/integration tests/unit)
 
 # Tests of what only Linux has: Outlook files, EFS images and ACLs on hosts, and the memory that workers share.
@@ -68,9 +64,7 @@ released-demos: setup ## Run each release's own demo against this checkout
 	done
 
 .PHONY: test
-test: export SHARE_CASES ?= yes
 test: ## Run all tests (as root: they start a fleet of SSH hosts)
-	$(step) "what is left to chance repeats with KEYOPS_SEED=$(KEYOPS_SEED)"
 	$(step) "system packages"
 	@tests/tools/system-packages
 	@$(MAKE) setup newest-environment vault-servers
@@ -98,19 +92,16 @@ newest-environment: collection
 # What depends on the newest ansible-core and Python more than on root or hosts.
 on_newest := tests/integration/test_encrypted_variables.py tests/integration/test_bad_host.py tests/integration/test_openbao_login.py
 
-# With SHARE_CASES, which make test sets and make newest does not, each case of the host's half runs on one of two platforms.
-on_platform = $(if $(SHARE_CASES),--platform $(1))
-
 .PHONY: unit
 unit: newest-environment ## Run the unit tests on the newest platform
 	$(step) "unit tests: newest ansible-core, Python and libraries"
-	@$(newest) tests/tools/stage unit $(warm) pytest -n 2 $(call on_platform,newest) tests/unit $(on_newest)
+	@$(newest) tests/tools/stage unit $(warm) pytest -n 2 tests/unit $(on_newest)
 
 .PHONY: unit-host
 unit-host: collection ## Run those of the host's half on the oldest platform
 	@tests/tools/venv $(build)/venv-host host 3.9
 	$(step) "unit tests of the host's half: oldest Python and libraries"
-	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest $(call on_platform,oldest) tests/unit/plugins/module_utils tests/unit/test_vectors.py
+	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest tests/unit/plugins/module_utils tests/unit/test_vectors.py
 
 .PHONY: story
 story: collection ## Play the demo's story on the oldest ansible-core
@@ -174,7 +165,7 @@ integration: setup ## Run the other integration tests (root)
 newest: setup ## Run all tests with what the package indexes have today (for a weekly job; changes the lock files)
 	@$(run) tests/tools/lock --beyond
 	@git diff --stat tests/environments
-	@SHARE_CASES= $(MAKE) lint test
+	@$(MAKE) lint test
 
 .PHONY: bench
 bench: setup ## Measure against a loop of one-key modules over the same SSH hosts (root)

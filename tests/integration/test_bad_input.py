@@ -19,7 +19,6 @@ from pathlib import Path
 
 import pkcs11
 import pytest
-import soak
 import story
 import tokens
 from bad_input.bench import SECRET, Bench
@@ -148,7 +147,7 @@ def _shown(bench: Bench) -> list[tuple[dict, str, tuple[str, ...]]]:
 def test_what_the_user_sees(bench: Bench, tmp_path: Path) -> None:
     """The same through ansible-playbook: a failed result with message and class, no traceback and no secret."""
     bench.scene.requester(bench.host)
-    table = soak.sample(_shown(bench), 6)
+    table = _shown(bench)
     before = bench.snapshot()
     output = Controller(tmp_path).run(bench.host, [{**step, "ignore_errors": True} for step, *dummy in table], "-vvv")
     failures = re.findall(r"^fatal: \[mail1\]: FAILED! => (\{[^\n]*\}$|\{\n.*?^\})", output, re.MULTILINE | re.DOTALL)

@@ -20,7 +20,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
-import soak
 import story as story_lib
 import token_scene
 from break_glass import PAGES, STEPS, StepFailed, Terminal
@@ -130,9 +129,7 @@ QUORUMS = [
 ]
 
 
-@pytest.mark.parametrize(
-    ("quorum", "shell"), soak.sample(list(zip(QUORUMS, itertools.cycle(("bash", "sh")))), 3), ids=str
-)
+@pytest.mark.parametrize(("quorum", "shell"), list(zip(QUORUMS, itertools.cycle(("bash", "sh")))), ids=str)
 def test_the_page_opens_a_key(quorum: tuple[str, str, tuple], shell: str, story: Story, tmp_path: Path) -> None:
     key, group, places = quorum
     number = [name for name, _threshold, _kinds in GROUPS].index(group)
@@ -202,7 +199,7 @@ def _token_story(tmp_path_factory: pytest.TempPathFactory) -> tuple[Story, dict[
     return story, public
 
 
-@pytest.mark.parametrize("label", soak.sample(["rsa", "ec", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad"], 2))
+@pytest.mark.parametrize("label", ["rsa", "ec", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad"])
 def test_the_page_opens_a_key_from_a_token(label: str, token_story: tuple, tmp_path: Path) -> None:
     story, public = token_story
     key_id = identity.key_id(public[label])
@@ -286,16 +283,13 @@ def _with_another_private_half(key: bytes) -> bytes:
 
 @pytest.mark.parametrize(
     ("step", "file", "change"),
-    soak.sample(
-        [
-            *(("open share", "share-1.der", change) for change in (_last_digit, _empty)),
-            *(("open share", "record.json", change) for change in (_another_owner, _empty)),
-            *(("open key", "share-1.txt", change) for change in (_last_digit, _short, _empty)),
-            *(("open key", "sealed.der", change) for change in (_last_digit, _empty)),
-            *(("check key", "key.der", change) for change in (_with_another_private_half, _last_digit, _empty)),
-        ],
-        5,
-    ),
+    [
+        *(("open share", "share-1.der", change) for change in (_last_digit, _empty)),
+        *(("open share", "record.json", change) for change in (_another_owner, _empty)),
+        *(("open key", "share-1.txt", change) for change in (_last_digit, _short, _empty)),
+        *(("open key", "sealed.der", change) for change in (_last_digit, _empty)),
+        *(("check key", "key.der", change) for change in (_with_another_private_half, _last_digit, _empty)),
+    ],
 )
 def test_a_step_with_a_wrong_file_says_stop(
     step: str, file: str, change: Callable[[bytes], bytes], opened: Terminal
@@ -315,16 +309,13 @@ def test_a_step_with_a_wrong_file_says_stop(
 
 @pytest.mark.parametrize(
     ("step", "variable", "value"),
-    soak.sample(
-        [
-            *(("list", "VAULT", value) for value in ("", "/nowhere", "/bin/sh")),
-            *(("take", name, value) for name in ("KEY_ID", "REVISION", "GROUP") for value in ("", "9")),
-            *(("open share", "PLACE", value) for value in ("", "2", "7")),
-            ("open share", "AGENT_KEY", "/nowhere"),
-            *(("check key", "KEY_ID", value) for value in ("", "0" * 64)),
-        ],
-        5,
-    ),
+    [
+        *(("list", "VAULT", value) for value in ("", "/nowhere", "/bin/sh")),
+        *(("take", name, value) for name in ("KEY_ID", "REVISION", "GROUP") for value in ("", "9")),
+        *(("open share", "PLACE", value) for value in ("", "2", "7")),
+        ("open share", "AGENT_KEY", "/nowhere"),
+        *(("check key", "KEY_ID", value) for value in ("", "0" * 64)),
+    ],
 )
 def test_a_step_with_a_wrong_variable_says_stop(
     step: str, variable: str, value: str, story: Story, terminal: Terminal

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -20,7 +19,6 @@ from urllib.parse import quote
 
 import cards
 import pytest
-import soak
 import story
 import tokens
 from token_host import TokenHost
@@ -83,7 +81,8 @@ def _own_card(tmp_path: Path) -> Iterator[TokenHost]:
         yield TokenHost(store, "anna", tmp_path / "state")
 
 
-def test_a_certificate_takes_the_place_of_the_last(own_card: TokenHost, tmp_path: Path) -> None:
+@pytest.mark.parametrize("changes", [1, 2])
+def test_a_certificate_takes_the_place_of_the_last(own_card: TokenHost, tmp_path: Path, changes: int) -> None:
     """That of the same key, and that of a key which had the label before."""
     story.make_certificate(tmp_path / "ca.key", tmp_path / "ca.pem", "ca", "EC:P-256", "keyCertSign")
     authority = ["-CA", tmp_path / "ca.pem", "-CAkey", tmp_path / "ca.key"]
@@ -93,7 +92,7 @@ def test_a_certificate_takes_the_place_of_the_last(own_card: TokenHost, tmp_path
     for serial in ("11", "22", "33"):
         if serial == "22":
             # The last certificate was being removed: it has lost its label, and maybe its ID.
-            with cards.pulled_out(own_card.store, random.choice((1, 2))):
+            with cards.pulled_out(own_card.store, changes):
                 story.openssl("x509", "-req", "-in", request, *authority, "-set_serial", "0x12", "-out", certificate)
                 assert error_of(own_card.store.call("hsm_certificate", keys=[item], state_dir=str(own_card.state)))[0]
         if serial == "33":
@@ -153,7 +152,7 @@ def test_yubicos_library_keeps_no_usage_apart(tmp_path: Path) -> None:
 
 def test_a_card_that_is_pulled_out_while_it_makes_keys(own_card: TokenHost) -> None:
     items = [own_card.key("sign", usage="signature"), own_card.key("agree", archive="never")]
-    for changes in sample_changes(own_card, lambda: own_card.run(*items)):
+    for changes in list_changes(own_card, lambda: own_card.run(*items)):
         remove(own_card, *items)
         with cards.pulled_out(own_card.store, changes):
             assert error_of(own_card.run(*items))[0] == "TokenError"
@@ -170,7 +169,7 @@ def test_a_card_that_is_pulled_out_while_keys_are_removed(tmp_path: Path) -> Non
         host = TokenHost(store, "anna", tmp_path / "state")
         old, other = host.key("old", usage="signature"), host.key("other", usage="signature")
         host.run(old)
-        moments = sample_changes(host, lambda: remove(host, old))
+        moments = list_changes(host, lambda: remove(host, old))
     for changes in moments:
         with cards.myeid(tmp_path / f"{changes}") as store:
             host = TokenHost(store, "anna", tmp_path / "state")
@@ -188,12 +187,12 @@ def test_a_card_that_is_pulled_out_while_keys_are_removed(tmp_path: Path) -> Non
             story.openssl("req", "-in", tmp_path / f"{changes}.csr", "-noout", "-verify")
 
 
-def sample_changes(host: TokenHost, work: Callable[[], dict]) -> list[int]:
-    """Some of the changes that the work makes on the card; all in a soak."""
+def list_changes(host: TokenHost, work: Callable[[], dict]) -> list[int]:
+    """The changes that the work makes on the card."""
     with cards.pulled_out(host.store, 1000) as count:
         assert "results" in work()
         whole = 1000 - count()
-    return sorted(random.sample(range(1, whole), min(soak.times(3), whole - 1)))
+    return list(range(1, whole))
 
 
 # --- recovery agents -------------------------------------------------------------------------------------------------

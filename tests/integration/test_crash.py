@@ -11,6 +11,7 @@ to do. What a killed run may leave is ciphertext that no record names, and revis
 
 from __future__ import annotations
 
+import itertools
 import os
 import random
 import signal
@@ -25,7 +26,7 @@ import pytest
 import soak
 import story
 from crash_rounds import KEYS, Round, Rounds
-from killing import die_after, kill_all_with, processes_with, run_in_child, spread_numbers
+from killing import die_after, kill_all_with, processes_with, run_in_child
 from local_play import OWN_PYTHON, Controller, archiving, recovering
 from outside import HostFolder
 
@@ -73,8 +74,8 @@ def _seconds(rounds: Rounds, job: Job) -> float:
 
 
 def kill_after_each_effect(rounds: Rounds, job: Job) -> int:
-    """Kill the work after one effect, after a later one, and so on to its end; returns how many it may have."""
-    for number in spread_numbers(4):
+    """Kill the work after its first effect, after the second, and so on; returns how many it has."""
+    for number in itertools.count(1):
         attempt = rounds.next(job.prepare)
         killed = run_in_child(lambda attempt=attempt, number=number: _die_after(number, lambda: job.work(attempt)))[0]
         job.finish(attempt, attempt.look()[0])
@@ -129,9 +130,8 @@ def _archived(attempt: Round, before: HostFolder) -> None:
     assert set(after.receipts) == set(attempt.key_ids)
     assert before.receipts.items() <= after.receipts.items(), "what was archived was archived again"
     assert not attempt.archive()["changed"]
-    if random.random() < 0.3:
-        attempt.lose()
-        _recovered(attempt, HostFolder())
+    attempt.lose()
+    _recovered(attempt, HostFolder())
 
 
 def _recovered(attempt: Round, before: HostFolder) -> None:
@@ -180,16 +180,17 @@ def test_what_a_kill_leaves_is_reported_and_harmless(rounds: Rounds) -> None:
         assert left == (len(KEYS) * 4 if revisions == 1 else 0)
 
 
-@pytest.mark.parametrize("name", soak.sample(["archiving", "recovering"], 1))
-def test_a_kill_of_ansible_playbook(rounds: Rounds, quick_folder: Path, name: str) -> None:
+@pytest.mark.parametrize("name", ["archiving", "recovering"])
+@pytest.mark.parametrize("victim", ["controller", "all"])
+def test_a_kill_of_ansible_playbook(rounds: Rounds, quick_folder: Path, name: str, victim: str) -> None:
     """The same through Ansible; when only the controller dies, what runs on the host runs on to its end."""
     controller = Controller(quick_folder, environment=OWN_PYTHON)
-    for dummy in range(soak.times(1)):
+    for dummy in range(soak.times(1, soaked=5)):
         attempt = rounds.next(JOBS[name].prepare)
         tasks = _tasks(attempt, name)
         play = controller.start(attempt.host, tasks)
         play.wait_for_task(random.randint(1, len(tasks)))
-        if random.random() < 0.5:
+        if victim == "controller":
             with suppress(ProcessLookupError):
                 os.killpg(play.process.pid, signal.SIGKILL)
         else:

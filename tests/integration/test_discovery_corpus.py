@@ -23,7 +23,6 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import discovering
-import soak
 
 VECTORS = Path(cryptography_vectors.__file__).parent
 KINDS = (".pem", ".der", ".key", ".crt", ".p7b", ".p12")
@@ -46,7 +45,7 @@ def corpus(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("corpus")
     files = sorted(path for path in VECTORS.rglob("*") if path.suffix in KINDS and path.is_file())
     assert len(files) > 1200
-    for path in soak.sample(files, 400):
+    for path in files:
         shutil.copyfile(path, folder / str(path.relative_to(VECTORS)).replace("/", "+"))
     return folder
 

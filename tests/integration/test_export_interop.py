@@ -18,7 +18,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-import soak
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, pkcs12
 from exporting import PASSWORD, Host, keys_in, openssl
 
@@ -26,8 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 
 #: Profile and MAC of every kind of file.
 KINDS = [("modern", "hmac"), ("modern", "pbmac1"), ("windows", "hmac"), ("legacy", "hmac")]
-#: The last one opens there, and the others do not.
-FOR_GPGSM = [*soak.sample(KINDS[:3], 1), KINDS[3]]
 
 
 def run(*command: object, stdin: str = PASSWORD + "\n") -> subprocess.CompletedProcess[str]:
@@ -60,7 +57,7 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Host:
         item = made.item("new", "old", dest=f"{profile}-{mac}.p12", profile=profile, mac=mac)
         item["keys"][0]["chain"] = [str(made.folder / "ca.pem")]
         items.append(item)
-        if (profile, mac) in FOR_GPGSM:
+        if (profile, mac) in KINDS:
             items.append(made.item("new", dest=f"{profile}-{mac}-one.p12", profile=profile, mac=mac))
     items.append(made.item("curve", dest="curve.p12"))
     items[-1]["keys"][0]["usage"] = "key_agreement"
@@ -145,9 +142,7 @@ READERS: dict[str, Callable[[Host, Path], set[str]]] = {
 PBMAC1 = {"cryptography"}
 
 
-#: Of those that take longest to start, some. What keytool says of the first kind is in test_a_key_on_a_curve_opens.
-SLOW = {"nss": soak.sample(KINDS, 1), "keytool": soak.sample(KINDS[1:], 1)}
-READINGS = [(reader, *kind) for reader in READERS for kind in SLOW.get(reader, KINDS)]
+READINGS = [(reader, *kind) for reader in READERS for kind in KINDS]
 
 
 @pytest.mark.parametrize(("reader", "profile", "mac"), READINGS, ids=str)
@@ -161,7 +156,7 @@ def test_every_profile_opens(host: Host, reader: str, profile: str, mac: str) ->
         assert READERS[reader](host, path) == wanted
 
 
-@pytest.mark.parametrize(("profile", "mac"), FOR_GPGSM, ids=str)
+@pytest.mark.parametrize(("profile", "mac"), KINDS, ids=str)
 def test_gpgsm_opens_legacy_and_nothing_else(host: Host, gpg: Path, profile: str, mac: str) -> None:
     path = host.out / f"{profile}-{mac}-one.p12"
     imported = gpgsm(gpg, "--import", path)
@@ -207,7 +202,7 @@ def test_files_of_openssl_and_certtool_are_read(host: Host) -> None:
         "older": ("-legacy", "-descert", "-macalg", "sha1"),
         "sha512": ("-macalg", "sha512", "-iter", "30000"),
     }
-    for name, options in soak.sample(list(forms.items()), 2):
+    for name, options in forms.items():
         path = host.out / f"openssl-{name}.p12"
         done(*base, "-out", path, "-name", "Alice", *options)
         opened = pkcs12_open.read(path.read_bytes(), PASSWORD)
@@ -215,7 +210,7 @@ def test_files_of_openssl_and_certtool_are_read(host: Host) -> None:
         assert opened.keys[0].friendly_name == "Alice", name
         assert (opened.keys[0].certificate is not None, len(opened.chain), opened.profile) == (True, 1, "other"), name
     made = ("certtool", "--to-p12", "--load-privkey", key, "--load-certificate", certificate, "--outder")
-    for number, cipher in enumerate(soak.sample(("aes-256", "3des-pkcs12"), 1)):
+    for number, cipher in enumerate(("aes-256", "3des-pkcs12")):
         path = host.out / f"certtool-{number}.p12"
         done(*made, "--p12-name", "Alice", "--password", PASSWORD, "--pkcs-cipher", cipher, "--outfile", path)
         assert read_back(path) == {host.key_id("new")}

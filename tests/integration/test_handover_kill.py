@@ -12,6 +12,7 @@ every change is in the log.
 
 from __future__ import annotations
 
+import itertools
 import os
 import random
 import shutil
@@ -24,14 +25,12 @@ from pathlib import Path
 import pytest
 import soak
 import story
-from killing import die_after, run_in_child, spread_numbers
+from killing import die_after, run_in_child
 from outside import VaultFile, look_at_vault
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.sqlite import SqliteVault
 
 KEYS = 6
-#: Of a recovery, so that most kills can be followed by a cheaper look.
-SAMPLE = 0.1
 
 
 @dataclass
@@ -64,10 +63,10 @@ class Journey:
             self.seconds[name] = time.monotonic() - begin
         shutil.copytree(scene.vault_path.parent, self.before("end"))
 
-    def finish(self, scene: story.Scene, step: str) -> None:
+    def finish(self, scene: story.Scene, step: str, recovers: bool = True) -> None:
         """Look at what a kill in this step has left; go on from there, and look again."""
         look_at_vault(scene.vault_path)
-        if random.random() < SAMPLE:
+        if recovers:
             self.recover(scene, self.old)
         names = list(self.steps)
         for name in names[names.index(step) :]:
@@ -77,7 +76,7 @@ class Journey:
         after = look_at_vault(scene.vault_path)
         assert list_agents(after) == list_agents(undisturbed)
         assert list_changed(undisturbed) <= list_changed(after), "a change without an event"
-        if random.random() < SAMPLE:
+        if recovers:
             self.recover(scene, self.new)
 
     def recover(self, scene: story.Scene, agents: list[story.Agent]) -> None:
@@ -183,7 +182,7 @@ def test_a_kill_at_a_random_moment(journey: Journey, memory: Path) -> None:
             )
             # What comes too late says how long the work takes.
             hits, usual[step] = hits + killed, usual[step] if killed else min(usual[step], seconds) * 0.9
-            journey.finish(scene, step)
+            journey.finish(scene, step, recovers=hits % 10 == 1)
         if hits == wanted:
             return
     raise AssertionError(f"only {hits} kills met the work: the others came too late")
@@ -193,7 +192,7 @@ def test_a_kill_after_each_effect(journey: Journey, memory: Path) -> None:
     """Between two effects lie microseconds that a random moment seldom meets."""
     effects = 0
     for step, work in journey.steps.items():
-        for number in spread_numbers(5):
+        for number in itertools.count(1):
             with tempfile.TemporaryDirectory(dir=memory) as folder:
                 scene = _begin(journey, step, Path(folder))
 

@@ -119,13 +119,13 @@ def test_lost_answers(cluster: FaultyCluster, runs: Runs) -> None:
     assert not _repeat(runs, lambda: cluster.lost_answers(random.choice((2, 3, 4, 5, 7, 9, 11, 17))), (1, 2))
 
 
-@pytest.mark.parametrize("fault", soak.sample(list(_SERVER_FAULTS), 2))
+@pytest.mark.parametrize("fault", list(_SERVER_FAULTS))
 def test_a_fault_of_servers(cluster: FaultyCluster, runs: Runs, fault: str) -> None:
     """A standby may also send a client's request to the leader again, and nobody tells the client."""
     assert not _repeat(runs, getattr(cluster, fault), _SERVER_FAULTS[fault])
 
 
-@pytest.mark.parametrize("seconds", soak.sample([1, 600], 1))
+@pytest.mark.parametrize("seconds", [1, 600])
 def test_spent_login(cluster: FaultyCluster, runs: Runs, seconds: int) -> None:
     """Tokens end by themselves after a second, or are revoked in the middle of a run: the archiver logs in again."""
     role = {"token_policies": [_MOUNT], "token_no_default_policy": True, "token_ttl": f"{seconds}s"}

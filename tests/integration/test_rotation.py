@@ -13,6 +13,7 @@ rotation, once: no key is rotated twice, the services have been told, and a thir
 
 from __future__ import annotations
 
+import itertools
 import os
 import random
 import signal
@@ -25,7 +26,7 @@ from pathlib import Path
 import pytest
 import soak
 import story
-from killing import die_after, kill_all_with, processes_with, run_in_child, spread_numbers
+from killing import die_after, kill_all_with, processes_with, run_in_child
 from local_play import OWN_PYTHON, Controller, Play
 from rotating import EFFECTS, Rotated, make_authority
 
@@ -72,7 +73,7 @@ def finish(rotated: Rotated) -> None:
 
 
 def test_a_kill_after_each_effect(hosts: Hosts) -> None:
-    for number in spread_numbers(5):
+    for number in itertools.count(1):
         rotated = hosts.next()
         killed = run_in_child(lambda rotated=rotated, number=number: die_after(number, rotated.rotate, EFFECTS))[0]
         finish(rotated)
@@ -95,15 +96,15 @@ def test_a_kill_at_a_random_moment(hosts: Hosts) -> None:
     raise AssertionError(f"only {hits} kills met the work: the others came too late")
 
 
-def test_a_kill_of_the_playbook(hosts: Hosts) -> None:
+@pytest.mark.parametrize("what", ["all", "module", "controller"])
+def test_a_kill_of_the_playbook(hosts: Hosts, what: str) -> None:
     """Whole runs, modules alone, the controller alone; the next run finishes. Certificates as in docs/rotation.md."""
     controller = Controller(hosts.scene.folder, environment=OWN_PYTHON)
-    for number in range(soak.times(1)):
+    for number in range(soak.times(1, soaked=4)):
         rotated = hosts.next()
         variables = rotated.variables(hosts.scene.folder)
         play = controller.start_playbook(rotated.host, "rotate", variables)
         play.wait_for_task(random.choice(TASKS))
-        what = random.choice(("all", "module", "controller"))
         _kill(play, what)
         rotated.check_nothing_lost()
         if number % 5:

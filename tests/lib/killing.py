@@ -6,18 +6,14 @@
 
 from __future__ import annotations
 
-import itertools
 import os
-import random
 import signal
 import sys
 import time
 import traceback
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
-
-import soak
 
 Work = Callable[[], object]
 
@@ -85,12 +81,6 @@ def die_after(number: int, work: Work, effects: Iterable[tuple[object, str]]) ->
     for owner, name in effects:
         setattr(owner, name, dying(getattr(owner, name)))
     work()
-
-
-def spread_numbers(step: int) -> Iterator[int]:
-    """Numbers of effects to die after, for as long as the work has more: each ``step``-th, or all in a soak."""
-    step = step if soak.FACTOR == 1 else 1
-    return itertools.count(random.randint(1, step), step)
 
 
 def kill_all_with(mark: str) -> int:

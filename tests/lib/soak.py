@@ -2,35 +2,31 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How often a test repeats what is left to chance: a sample in ``make test``, and many times more in ``make soak``.
+"""Open-ended repetition (kills at random moments, fuzzing): a few times in ``make test``, often in ``make soak``.
 
-Every test begins with its own seed for the module ``random`` (tests/conftest.py), made of KEYOPS_SEED and its name.
-Without that variable each run has new ones; a failed test says which value repeats it.
+A finite set of cases is never sampled. The seed is the commit ID, so one commit always draws the same inputs;
+KEYOPS_SEED overrides it.
 """
 
 from __future__ import annotations
 
 import os
-import random
-import time
-from collections.abc import Sequence
-from typing import TypeVar
+import subprocess
+from pathlib import Path
 
-Case = TypeVar("Case")
+
+def _read_commit() -> str:
+    checkout = Path(__file__).resolve().parents[2]
+    if not (checkout / ".git").exists():
+        return "no-commit"
+    command = ["git", "-c", f"safe.directory={checkout}", "rev-parse", "HEAD"]
+    return subprocess.run(command, cwd=checkout, capture_output=True, text=True, check=True).stdout[:12]
+
 
 FACTOR = int(os.environ.get("KEYOPS_SOAK", "1"))
-#: pytest's workers must agree on the sampled cases, so that they share the ID of their run where no seed is set.
-SEED = os.environ.get("KEYOPS_SEED") or os.environ.get("PYTEST_XDIST_TESTRUNUID") or str(time.time_ns())
+SEED = os.environ.get("KEYOPS_SEED") or _read_commit()
 
 
 def times(sample: int, soaked: int | None = None) -> int:
     """How often, if ``make test`` does it so many times, and ``make soak`` ten times that, or ``soaked`` times."""
-    return sample * FACTOR if soaked is None or FACTOR == 1 else soaked * FACTOR // 10
-
-
-def sample(cases: Sequence[Case], count: int) -> list[Case]:
-    """Some of the cases of one rule, in their order, and all of them in ``make soak``."""
-    if FACTOR > 1 or count >= len(cases):
-        return list(cases)
-    chosen = random.Random(f"{SEED} {len(cases)}").sample(range(len(cases)), count)
-    return [cases[number] for number in sorted(chosen)]
+    return sample * FACTOR if soaked is None or FACTOR == 1 else max(sample, soaked * FACTOR // 10)

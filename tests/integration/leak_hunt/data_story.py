@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import os
+import random
 import re
 import secrets
 import signal
@@ -74,7 +75,7 @@ def _be_killed(world: World, *command: object) -> None:
     """The controller dies while the host works, and so does what runs on the host."""
     started = world.start(*command, debug=True)
     story.module_process(world, "host2")
-    time.sleep(secrets.randbelow(3000) / 1000)
+    time.sleep(random.uniform(0, 3))
     os.killpg(started.pid, signal.SIGKILL)
     started.wait(60)
     end = time.monotonic() + 600

@@ -9,8 +9,8 @@ from __future__ import annotations
 import base64
 import json
 import os
+import random
 import re
-import secrets
 import signal
 import sqlite3
 import subprocess
@@ -258,7 +258,7 @@ def be_killed(world: World) -> None:
         world.write(f"{victim}.yml", {"leak_slow_keys": keys})
         started = world.start("slow", "-e", f"@{file}", debug=victim == "module")
         module = module_process(world, "host2")
-        time.sleep(0.2 + secrets.randbelow(500) / 1000)
+        time.sleep(random.uniform(0.2, 0.7))
         if victim == "controller":
             os.killpg(started.pid, signal.SIGKILL)
         else:

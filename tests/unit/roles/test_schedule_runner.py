@@ -17,7 +17,6 @@ import sys
 from pathlib import Path
 
 import pytest
-import soak
 from job_place import GOOD, RUNNER, Place
 
 NO_STATISTICS, NOT_WRITTEN, UNUSABLE = 70, 74, 78
@@ -32,7 +31,7 @@ MALFORMED = [
 ]
 
 
-@pytest.mark.parametrize("numbers", soak.sample(MALFORMED, 5), ids=lambda numbers: numbers[:40])
+@pytest.mark.parametrize("numbers", MALFORMED, ids=lambda numbers: numbers[:40])
 def test_malformed_numbers_count_as_none(tmp_path: Path, numbers: str) -> None:
     place = Place(tmp_path, numbers)
     assert place.run()[0] == NO_STATISTICS

@@ -12,7 +12,6 @@ import time
 from pathlib import Path
 
 import pytest
-import soak
 from job_place import Place
 
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.vault.scripted_server import (
@@ -52,7 +51,7 @@ def placed(folder: Path, server: ScriptedServer) -> Place:
     return Place(folder, BAO_ADDR=server.url, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
 
 
-@pytest.mark.parametrize("number", [*soak.sample(range(1, 7), 2), 7])
+@pytest.mark.parametrize("number", range(1, 8))
 def test_killed_anywhere_it_has_an_id_that_works(tmp_path: Path, number: int) -> None:
     """At each of the six answers of the server, and at none."""
     issuer = Issuer()

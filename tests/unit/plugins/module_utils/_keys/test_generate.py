@@ -13,7 +13,6 @@ import subprocess
 import sys
 
 import pytest
-import soak
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec
 
@@ -24,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate im
 
 #: The larger RSA keys are made in the same way and take seconds.
 MADE = [word for word in ALGORITHMS if word == "rsa-2048" or not word.startswith("rsa-")]
-PAIRS = [(word, usage) for word in MADE for usage in soak.sample(usages_of(word), 2)]
+PAIRS = [(word, usage) for word in MADE for usage in usages_of(word)]
 
 #: The DER of the attribute's BIT STRING, as docs/formats.md and RFC 5280 section 4.2.1.3 give the bits.
 BITS = {

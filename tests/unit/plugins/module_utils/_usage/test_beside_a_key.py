@@ -14,14 +14,12 @@ import base64
 import codecs
 import hashlib
 import json
-import random
 import sqlite3
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import pytest
-import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _exports
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -165,7 +163,7 @@ def test_a_certificate_counts_however_it_was_saved(workshop, host: Host, kind: s
     make, ways = (TEXTS[kind], SAVED_TEXT) if kind in TEXTS else (BINARIES[kind], SAVED)
     signs, encrypts = (make(workshop, host.certificate(usage)) for usage in (SIGNS, ENCRYPTS))
     wrong = {}
-    for way in random.sample(list(ways), min(len(ways), soak.times(4))):
+    for way in ways:
         refused, accepted = (host.judge(ways[way](certificate)) for certificate in (signs, encrypts))
         if not refused.startswith("SigningCertificateRefused") or NAME not in refused or accepted != "key_transport":
             wrong[way] = (refused, accepted)

@@ -18,7 +18,6 @@ from pathlib import Path
 
 import broken_objects
 import pytest
-import soak
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
@@ -166,7 +165,7 @@ def _payload(envelope: bytes) -> bytes:
 def rounds(world: World, genuine: str, places: list[str], folder: Path) -> Iterator[dict[str, bytes]]:
     """The genuine object, broken in every way, at as many places at once as there are."""
     ways = [content for _what, content in broken_objects.broken(world.objects[genuine], folder)]
-    for start in soak.sample(range(0, len(ways), len(places)), 2):
+    for start in range(0, len(ways), len(places)):
         yield dict(zip(places, ways[start:]))
 
 
@@ -195,10 +194,10 @@ def test_whole(world: World) -> None:
 
 
 def test_forged_revisions(world: World, tmp_path: Path) -> None:
-    """Copies of the genuine one that claim to be newer: some alone, and all in one row."""
+    """Copies of the genuine one that claim to be newer: each alone, and all in one row."""
     genuine = paths.record(world.key_ids[PLAIN], 1)
     contents = [content for _what, content in broken_objects.broken(world.objects[genuine], tmp_path)]
-    for content in soak.sample(contents, 10):
+    for content in contents:
         world.exchange({genuine[:-1] + "2": _numbered(content, 2)})
         assert recover(world, [PLAIN])["changed"]
     row = {genuine[:-1] + str(number): _numbered(content, number) for number, content in enumerate(contents, start=2)}
@@ -245,7 +244,7 @@ def _signed_by(revision: record.Record, certificate: bytes) -> record.Record:
 UNREADABLE = ["of version 7", "unreadable", "of another kind", "on an unknown curve"]
 
 
-@pytest.mark.parametrize("what", soak.sample(UNREADABLE, 2))
+@pytest.mark.parametrize("what", UNREADABLE)
 def test_a_copy_with_signers_that_nobody_can_read_holds_no_freeze(world: World, what: str, tmp_path: Path) -> None:
     forged = _signed_by(world.record(LIFTED), broken_objects.certificates(tmp_path)[what])
     path = paths.record(world.key_ids[LIFTED], 2)
@@ -330,7 +329,7 @@ def test_approvals(world: World, tmp_path: Path) -> None:
 def test_requests(world: World, tmp_path: Path) -> None:
     """Under the ID that was asked for, and under the one that the broken request has."""
     genuine = paths.request(world.request_id)
-    for what, content in soak.sample(list(broken_objects.broken(world.objects[genuine], tmp_path)), 20):
+    for what, content in broken_objects.broken(world.objects[genuine], tmp_path):
         own = canonical.hash_bytes(_payload(content)) if what.startswith("payload") else canonical.hash_bytes(content)
         world.exchange({genuine: content, paths.request(own): content})
         for request_id in (world.request_id, own):

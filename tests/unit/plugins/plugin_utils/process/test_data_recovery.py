@@ -19,7 +19,6 @@ import efs_image
 import killing
 import outlook_file
 import pytest
-import soak
 import story
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from departed import Case
@@ -228,7 +227,7 @@ LIES: list[dict] = [
 ]
 
 
-@pytest.mark.parametrize("lie", soak.sample(LIES, 4))
+@pytest.mark.parametrize("lie", LIES)
 def test_a_lying_host_writes_nothing_into_the_log(case: Case, lie: dict) -> None:
     def lies(step: str, results: object, relay: object) -> tuple:
         if step != "decrypt":

@@ -12,7 +12,6 @@ import json
 from pathlib import Path
 
 import pytest
-import soak
 import story
 from outside import key_id, look_at_vault
 from rotating import Rotated, make_authority
@@ -280,7 +279,7 @@ def announced(rotated: Rotated, folder: Path, item: dict) -> tuple[dict, list[st
         (True, "", True),
     ],
 )
-@pytest.mark.parametrize("named", soak.sample([True, False], 1))
+@pytest.mark.parametrize("named", [True, False])
 def test_a_declared_usage_destroys_nothing(rotated: Rotated, bound: bool, usage: str, stays: bool, named: bool) -> None:
     folder = rotated.host.folder / "pair"
     folder.mkdir()

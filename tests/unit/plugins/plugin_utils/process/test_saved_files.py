@@ -6,14 +6,12 @@
 
 from __future__ import annotations
 
-import random
 import shutil
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 
 import pytest
-import soak
 import story
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from saved_text import FORMS
@@ -169,17 +167,8 @@ MODULES = (
 )
 
 
-#: Every form and every module, but not each with each, except in a soak.
-_TURN = random.Random(soak.SEED).randrange(4)
-CASES = [
-    (use, form)
-    for place, use in enumerate(MODULES)
-    for number, form in enumerate(FORMS)
-    if soak.FACTOR > 1 or (place + number + _TURN) % 4 == 0
-]
-
-
-@pytest.mark.parametrize(("use", "form"), CASES)
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("use", MODULES)
 def test_every_module_takes_every_form(
     scene: story.Scene, made: Path, use: Callable[[Office], None], form: str
 ) -> None:

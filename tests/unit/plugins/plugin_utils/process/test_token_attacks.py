@@ -15,7 +15,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 import pytest
-import soak
 import story
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -150,7 +149,7 @@ def test_the_honest_way_gives_the_key_into_a_file(owner):
     assert back.private_numbers() == owner.key.private_numbers()
 
 
-@pytest.mark.parametrize("owner", soak.sample(["files", "cards"], 1), indirect=True)
+@pytest.mark.parametrize("owner", ["files", "cards"], indirect=True)
 def test_a_new_group_needs_wrapping_certificates(owner, tmp_path):
     """Its agents get the session key wrapped anew, and the new ones alone give the key back."""
     owner.archive(honest)
@@ -184,8 +183,7 @@ FORGERIES = {
 }
 
 
-#: Each by agents with files, and one by agents with cards.
-FORGED = [*((how, "files") for how in FORGERIES), *((how, "cards") for how in soak.sample(list(FORGERIES), 1))]
+FORGED = [(how, agents) for agents in ("files", "cards") for how in FORGERIES]
 
 
 @pytest.mark.parametrize(("how", "owner"), FORGED, indirect=["owner"])

@@ -12,7 +12,6 @@ from pathlib import Path
 import file_acl
 import made_keys
 import pytest
-import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import csr
@@ -454,7 +453,7 @@ def stated(host: Host, algorithm: str, subject: str = "/CN=user", usage: str = "
 
 
 @pytest.mark.parametrize("owner", ["ec-p256", "ec-p521", "rsa-2048", "ed25519"])
-@pytest.mark.parametrize("algorithm", soak.sample(["x25519", "x448"], 1))
+@pytest.mark.parametrize("algorithm", ["x25519", "x448"])
 def test_another_key_states_the_possession(host: Host, algorithm: str, owner: str) -> None:
     key = host.key(algorithm, "key_agreement")
     item = {"key": key, "possession": stated(host, owner), "subject_alt_name": ["email:user@example.com"]}

@@ -15,7 +15,6 @@ import subprocess
 
 import file_acl
 import pytest
-import soak
 from mixed_halves import with_half_of
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
@@ -161,9 +160,7 @@ def test_always_replaces_a_key_that_fits(host):
     assert len(ids) == 3
 
 
-@pytest.mark.parametrize(
-    "regenerate", ["always", *soak.sample(["never", "fail", "partial_idempotence", "full_idempotence"], 1)]
-)
+@pytest.mark.parametrize("regenerate", ["always", "never", "fail", "partial_idempotence", "full_idempotence"])
 @pytest.mark.parametrize("state", ["present", "absent"])
 @pytest.mark.parametrize(
     "content", ["empty", "garbage", "truncated", "passphrase", "missing passphrase", "directory", "link"]

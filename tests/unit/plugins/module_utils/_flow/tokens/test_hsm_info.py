@@ -11,7 +11,6 @@ import hashlib
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
-import soak
 import tokens
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library
@@ -92,7 +91,7 @@ def test_tells_of_every_token_without_a_login(soft, nss):
     assert "NSS Certificate DB" in [token["label"] for token in other["tokens"]]
 
 
-@pytest.mark.parametrize("kind", ["rsa:2048", *soak.sample(["EC:secp256r1", "EC:secp384r1", "EC:secp521r1"], 1)])
+@pytest.mark.parametrize("kind", ["rsa:2048", "EC:secp256r1", "EC:secp384r1", "EC:secp521r1"])
 def test_tells_the_key_id_that_openssl_tells(soft, kind):
     pin, name = ["--login", "--pin", soft.pins["pin"]], kind.replace(":", "-")
     object_id = hashlib.sha256(kind.encode()).hexdigest()[:8]
@@ -141,7 +140,7 @@ def test_nss_without_its_parameters_is_reported(nss):
     assert "environment variables" in refused["msg"]
 
 
-@pytest.mark.parametrize("flow", soak.sample(["hsm_info", "private_key_info"], 1))
+@pytest.mark.parametrize("flow", ["hsm_info", "private_key_info"])
 def test_who_logs_in_waits_for_the_lock_of_the_library(soft, tmp_path, flow):
     """Or runs side by side would each try a PIN before any of them sees that the others' were wrong."""
     state = str(tmp_path / "state")
