@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement, takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
@@ -29,7 +29,7 @@ def find_maker(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] 
     made: list[tuple[str, str, NewGroup]] = []
     for agent_id, envelope in statements:
         with contextlib.suppress(FormatError):  # whatever that is, it makes no shares
-            handover = handover_statement.read_handover(envelope)
+            handover = Handover.read_unverified(envelope)
             if isinstance(handover.successor, NewGroup) and not handover.recipient_id:
                 made.append((handover.created, agent_id, handover.successor))
     if not made:
@@ -49,10 +49,7 @@ def list_awaited(vault: Vault, new: NewGroup, maker_id: str, places: Collection[
 
 def _is_awaited(vault: Vault, new: NewGroup, maker_id: str, places: Collection[handovers.Place], agent_id: str) -> bool:
     path_of = paths.succession if agent_id == new.prover_id else paths.takeover
-    taken: set[str] = set()
-    for envelope in handovers.read_takeovers(vault, new.agent_id, agent_id, path_of):
-        with contextlib.suppress(FormatError):  # whatever that is, it takes nothing over
-            taken.update(share.share for share in takeover_statement.read_takeover(envelope).shares)
+    taken = {share.share for share in handovers.walk_taken(vault, new.agent_id, agent_id, path_of)}
     return any(
         share.place in places and share.digest not in taken
         for dummy, dummy2, handover in handovers.walk_handovers(vault, paths.handover, agent_id, maker_id)

@@ -15,20 +15,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    RecoveryError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import (
-    Decision,
-    Quorum,
-    Target,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import destroyed_archives, handovers, numbered, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.freezes import agents_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest_stored
@@ -77,7 +70,7 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
         yield decision_statement.read_page(objects[paths.decision(digest)], digest)
 
 
-def read_quorum(vault: Vault, decision_id: str, decision: Decision, sound: Mapping[str, Iterable[Record]]) -> Quorum:
+def read_poll(vault: Vault, decision_id: str, decision: Decision, sound: Mapping[str, Iterable[Record]]) -> Poll:
     """The approvals of all agents of these revisions."""
     agents = {agent_id for revisions in sound.values() for agent_id in agents_of(revisions)}
     wanted = {
@@ -88,7 +81,23 @@ def read_quorum(vault: Vault, decision_id: str, decision: Decision, sound: Mappi
     approvals: dict[str, list[bytes]] = {}
     for path, envelope in vault.read(wanted).items():
         approvals.setdefault(wanted[path], []).append(envelope)
-    return Quorum(decision_id, decision, approvals)
+    return decision_statement.make_poll(decision_id, decision, approvals)
+
+
+def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
+    """Whether there is a revision, and each one has a group that has agreed."""
+    agreed = (any(count_votes(group, poll).has_quorum for group in revision.groups) for revision in revisions)
+    return bool(revisions) and all(agreed)
+
+
+def describe_missing(poll: Poll, revisions: Iterable[Record]) -> str:
+    """Who has yet to approve, for the first of these revisions that is not decided; any of its groups will do."""
+    groups = next((revision.groups for revision in revisions if not is_decided(poll, [revision])), ())
+    tallies = ((group.name, count_votes(group, poll)) for group in groups)
+    return " or ".join(
+        f"{tally.missing} more of {name} ({', '.join(agent.name for agent in tally.awaited)})"
+        for name, tally in tallies
+    )
 
 
 def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes) -> None:
@@ -120,7 +129,7 @@ def read_revisions(vault: Vault, key_ids: Iterable[str]) -> tuple[handovers.Soun
 
 def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "") -> None:
     """Place a hold on each key; with the ID of a decision, lift all that there are."""
-    check_name(reason, "reason", longest=500)
+    check_reason(reason)
     common = {"format": _HOLD, "reason": reason, "decision_id": decision_id, "created": times.write_time(times.now())}
 
     def write(key_id: str) -> object:
@@ -180,8 +189,8 @@ def _find_decided(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) 
         except (FormatError, RecoveryError, ObjectNotFound):
             continue  # it decides nothing
         present = read_present(vault, key_ids)
-        quorum = read_quorum(vault, decision_id, decision, present)
+        poll = read_poll(vault, decision_id, decision, present)
         for target in targets:
-            if decision.purpose == purpose and quorum.has_decided(present[target.key_id]):
+            if decision.purpose == purpose and is_decided(poll, present[target.key_id]):
                 decided[decision_id, target.key_id] = target.holds
     return decided

@@ -7,18 +7,23 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format, numbered
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import DepositReceipt
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 _VERSION = "keyops-deposit-index/1"
 #: Keys in one page of an index: it fits any vault.
 _KEYS = 5000
+#: Folders that the escrow agency writes to itself.
+_LIVING = ("requests", "approvals", "lifts", "deliveries", "events", "deposits")
+#: Objects whose contents are in memory at once.
+_PAGE = 200
 
 
 @dataclass(frozen=True)
@@ -54,7 +59,7 @@ def write_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
     }
 
 
-def read(vault: Vault, receipt: deposit_format.Receipt) -> Deposit:
+def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
     """The deposit that a receipt acknowledges."""
     pages = numbered.read(vault, paths.deposit_index, [receipt.digest])[receipt.digest]
     index: dict[str, int] = {}
@@ -71,16 +76,31 @@ def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
         kept = numbered.read(vault, paths.deposit_receipt, [hash_group(name) for name in sorted(groups)])
     except VaultForbidden:
         return []  # a server whose policies are of an earlier release has no deposits
-    newest: dict[str, deposit_format.Receipt] = {}
+    newest: dict[str, DepositReceipt] = {}
     for name, envelopes in kept.items():
-        for envelope in envelopes:
-            with contextlib.suppress(FormatError):  # not a receipt, so it acknowledges nothing
-                receipt = deposit_format.read_receipt(envelope)
-                if receipt.deposited >= newest.get(name, receipt).deposited:
-                    newest[name] = receipt
+        for receipt in DepositReceipt.list_unverified(envelopes):
+            if receipt.deposited >= newest.get(name, receipt).deposited:
+                newest[name] = receipt
     return [read(vault, receipt) for receipt in newest.values()]
 
 
 def hash_group(name: str) -> str:
     """What stands for a group in the paths of its receipts."""
     return canonical.hash_bytes(name.encode())
+
+
+def digest_of(vault: Vault) -> tuple[int, str]:
+    """How many objects a deposit holds, and one digest over all their names and contents."""
+    lines: list[str] = []
+    for page in _walk(vault):
+        contents = vault.read(page)
+        lines += [f"{canonical.hash_bytes(contents[path]) if path in contents else 'missing'} {path}" for path in page]
+    return len(lines), canonical.hash_bytes("\n".join(sorted(lines)).encode())
+
+
+def _walk(vault: Vault) -> Iterator[list[str]]:
+    for folder in (folder for folder in paths.FOLDERS if folder not in _LIVING):
+        last = ""
+        while page := vault.list(f"{folder}/", after=last, limit=_PAGE):
+            yield page
+            last = page[-1]

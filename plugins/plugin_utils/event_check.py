@@ -15,8 +15,9 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import ZEROS, Event, Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 PREFIX = paths.event(0).rsplit("/", 1)[0] + "/"
@@ -131,7 +132,7 @@ class Check:
 
     def _parse(self, number: int, content: bytes) -> Event | None:
         try:
-            event = event_format.parse(content, self._signing_certificates)
+            event = event_statement.parse(content, self._signing_certificates)
         except SignatureInvalid as error:
             self._report("signature", number, f"event {number}: {error}")
             return None

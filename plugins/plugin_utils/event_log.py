@@ -23,15 +23,16 @@ from weakref import WeakKeyDictionary
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultMoved, VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format, moved_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import moved_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_end import find_end
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import ZEROS, Event, Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_check import LogReport
 
-__all__ = ["Event", "Head", "append", "find_lost", "find_move", "read_head", "require_open", "verify"]
 
 #: Seconds to try for a number before giving up.
 PATIENCE = 120.0
@@ -124,8 +125,8 @@ def append(
                 text = moved_vault.write_detail_after(move, detail)
             text = text[:TEXT_LIMIT]
             event = Event(before.number + 1, before.digest, moment, actor, host, action, outcome, chunk, text)
-            data = event_format.dump(event, signing_key)
-            event_format.parse(data)
+            data = event.dump() if signing_key is None else event.sign(signing_key)
+            event_statement.parse(data)
             return data
 
         last = _claim(vault, content)

@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.records import RecordProblem, RevisionOrProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
@@ -44,7 +45,7 @@ def _find_void(
 ) -> Iterator[RecordProblem]:
     """The lifts that count for no revision."""
     # Not at the top: almost no run sees a frozen key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import lift_statement
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 
     freeze_id = freeze_format.freeze_id(key_id, contents)
     sound = [revision for revision in series if isinstance(revision, Record)]
@@ -58,6 +59,6 @@ def _find_void(
     except VaultForbidden:
         return
     for agent_id, path in [(agent_id, path) for agent_id, names in places.items() for path in names if path in objects]:
-        lifts = {agent_id: [objects[path]]}
-        if not any(lift_statement.has_lifted(key_id, agent, freeze_id, lifts) for agent in agents):
+        poll = lift_statement.make_poll(key_id, freeze_id, {agent_id: [objects[path]]})
+        if not any(has_voted(agent, poll) for agent in agents):
             yield RecordProblem(path, "is no lift of these freezes by this agent, and does not count")

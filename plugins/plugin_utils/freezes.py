@@ -13,7 +13,7 @@ record that name them; one more freeze, and all hold again. Against the vault it
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
@@ -21,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import has_quorum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import numbered, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
@@ -157,7 +159,7 @@ def _find_lifted_revisions(
     vault: Vault, freeze_ids: Mapping[str, str], revisions: Mapping[str, Sequence[Record]]
 ) -> dict[str, frozenset[int]]:
     # Not at the top: almost no run sees a frozen key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import lift_statement
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 
     agents = {key_id: agents_of(sound) for key_id, sound in revisions.items()}
@@ -168,8 +170,8 @@ def _find_lifted_revisions(
         signed = {}
     superseded = handovers.find_superseded(vault, revisions)
     return {
-        key_id: lift_statement.find_lifted_revisions(
-            sound, freeze_ids[key_id], signed.get(key_id, {}), superseded[key_id]
+        key_id: find_lifted_revisions(
+            sound, lift_statement.make_poll(key_id, freeze_ids[key_id], signed.get(key_id, {})), superseded[key_id]
         )
         for key_id, sound in revisions.items()
     }
@@ -178,3 +180,23 @@ def _find_lifted_revisions(
 def agents_of(revisions: Iterable[Record]) -> set[str]:
     """The agent IDs in these revisions."""
     return {agent.agent_id for revision in revisions for group in revision.groups for agent in group.agents}
+
+
+def find_lifted_revisions(valid: Sequence[Record], poll: Poll, superseded: Collection[int]) -> frozenset[int]:
+    """Numbers of the revisions for which the quorum of one group has lifted these freezes.
+
+    Several revisions of one sealed key are lifted together or not at all: else a copy of a revision, with other
+    people's certificates in it, would be lifted by them and opened with the shares of the genuine one. A revision whose
+    agents could never agree opens nothing, so it holds no other back. Neither does one whose agents have handed their
+    places over (successions.py).
+
+    Args:
+        superseded: numbers of those.
+    """
+    lifted = {record.number for record in valid if any(count_votes(group, poll).has_quorum for group in record.groups)}
+    shut = {
+        record.sealed_key
+        for record in valid
+        if record.number not in lifted and record.number not in superseded and has_quorum(record)
+    }
+    return frozenset(record.number for record in valid if record.number in lifted and record.sealed_key not in shut)

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 #: Key ID, number of the revision, name of the group, and ID of the agent who leaves or is lost; empty: the whole group.
@@ -46,7 +46,7 @@ def read(vault: Vault) -> dict[str, Handed]:
     handed: dict[str, Handed] = {}
     for path, envelope in _walk(vault):
         with contextlib.suppress(FormatError):  # it hands nothing over
-            handover = handover_statement.read_handover(envelope)
+            handover = Handover.read_unverified(envelope)
             if any(not share.message_digest for share in handover.shares):
                 left_id = "" if isinstance(handover.successor, NewGroup) else handover.agent_id
                 handed[path] = Handed(

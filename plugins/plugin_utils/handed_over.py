@@ -13,8 +13,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
+    HandedShare,
+    Handover,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handovers import Place
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
@@ -58,4 +60,4 @@ class HandedOver:
 
     def _read(self, path: str) -> tuple[bytes, dict[Place, HandedShare]]:
         envelope = self._vault.read([path])[path]
-        return envelope, {share.place: share for share in handover_statement.read_handover(envelope).shares}
+        return envelope, {share.place: share for share in Handover.read_unverified(envelope).shares}

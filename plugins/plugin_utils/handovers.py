@@ -15,13 +15,19 @@ from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
-    handover_statement,
-    successions,
-    takeover_statement,
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
+    TakenShare,
+    Takeover,
+    list_verified_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     destroyed_archives,
     numbered,
@@ -57,7 +63,7 @@ def walk_handovers(vault: Vault, path_of: PathOf, to_id: str, agent_id: str) -> 
     """
     for path, envelope in thinned_series.walk(vault, _name_series(path_of, to_id, agent_id)):
         with contextlib.suppress(FormatError):  # whatever that is, it hands nothing over
-            yield path, envelope, handover_statement.read_handover(envelope)
+            yield path, envelope, Handover.read_unverified(envelope)
 
 
 def add_handovers(vault: Vault, path_of: PathOf, to_id: str, agent_id: str, envelopes: Sequence[bytes]) -> None:
@@ -66,7 +72,7 @@ def add_handovers(vault: Vault, path_of: PathOf, to_id: str, agent_id: str, enve
     The statement that has no share comes first: shares without it would never count.
     """
     statement, *parts = envelopes
-    successor_id = handover_statement.read_handover(statement).successor.agent_id
+    successor_id = Handover.read_unverified(statement).successor.agent_id
     series = _make_path(paths.succession, agent_id)
     if _read_word(statement) not in map(_read_word, numbered.read(vault, series, [successor_id])[successor_id]):
         numbered.add(vault, series, {successor_id: _return(statement)})
@@ -92,7 +98,7 @@ def add_outgoing(vault: Vault, agent_id: str, relay: Mapping[str, Mapping[str, S
 
 def _read_word(envelope: bytes) -> successions.Word | None:
     try:
-        handover = handover_statement.read_handover(envelope)
+        handover = Handover.read_unverified(envelope)
     except FormatError:
         return None
     return successions.Word(handover.agent_id, handover.successor, handover.recipient_id)
@@ -114,13 +120,21 @@ def _return(envelope: bytes) -> Callable[[int], bytes]:
     return lambda dummy: envelope
 
 
-def list_taken(envelopes: Iterable[bytes]) -> set[Place]:
-    """What takeovers are about, unverified."""
-    taken: set[Place] = set()
-    for envelope in envelopes:
-        with contextlib.suppress(FormatError):  # whatever that is, it takes nothing over
-            taken.update(share.place for share in takeover_statement.read_takeover(envelope).shares)
-    return taken
+def walk_taken(
+    vault: Vault, predecessor_id: str, agent_id: str, path_of: PathOf = paths.takeover
+) -> Iterator[TakenShare]:
+    """The shares in those takeovers, unverified."""
+    for takeover in Takeover.list_unverified(read_takeovers(vault, predecessor_id, agent_id, path_of)):
+        yield from takeover.shares
+
+
+def walk_signed_for(
+    vault: Vault, predecessor_id: str, agent: RecordedAgent | RecoveryAgent, *series: PathOf
+) -> Iterator[TakenShare]:
+    """The shares in an agent's verified takeovers."""
+    for path_of in series:
+        envelopes = read_takeovers(vault, predecessor_id, agent.agent_id, path_of)
+        yield from list_verified_shares(envelopes, agent.signing_certificate, agent.agent_id, predecessor_id)
 
 
 def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:

@@ -20,8 +20,8 @@ from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError, VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 _EVERYWHERE = "all"

@@ -14,10 +14,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 #: The action of the event.
@@ -68,7 +67,4 @@ def _is_left(place: str, destination: str, source: str) -> bool:
 
 
 def _find_event(content: bytes | None) -> Event | None:
-    try:
-        return event_format.parse(content) if content else None
-    except FormatError:
-        return None  # it says nothing, and ``verify`` reports it
+    return next(event_statement.parse_all([content]), None)

@@ -14,10 +14,10 @@ from collections import Counter
 from collections.abc import Iterator, Set
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement, handover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
 #: Names of one listing.
@@ -50,13 +50,12 @@ class OpenMessages:
             dummy, kind, key_id, agent_id, dummy2 = path.split("/")
             with contextlib.suppress(FormatError):  # it releases nothing
                 if kind in _HANDED:
-                    self._add_handover(key_id, agent_id, handover_statement.read_handover(envelope))
+                    self._add_handover(key_id, agent_id, Handover.read_unverified(envelope))
                 else:
-                    payload = dsse.payload_of(envelope, approval_statement.PAYLOAD_TYPE)
-                    bare = (share for share in approval_statement.parse(payload).shares if not share.message_digest)
+                    bare = (share for share in Approval.read_unverified(envelope).shares if not share.message_digest)
                     self._released.update((key_id, agent_id, released.group) for released in bare)
 
-    def _add_handover(self, to_id: str, signer_id: str, handover: handover_statement.Handover) -> None:
+    def _add_handover(self, to_id: str, signer_id: str, handover: Handover) -> None:
         # What helps to replace somebody is the signer's own share, and for the prover of a new group those of others.
         owner = signer_id if handover.recipient_id else handover.agent_id
         for share in (share for share in handover.shares if not share.message_digest):
@@ -93,9 +92,7 @@ def find_holding(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
         kind, key_id = path.split("/")[1:3]
         with contextlib.suppress(FormatError):  # it hands nothing over
             named = (
-                {share.key_id for share in handover_statement.read_handover(envelope).shares}
-                if kind in _HANDED
-                else {key_id}
+                {share.key_id for share in Handover.read_unverified(envelope).shares} if kind in _HANDED else {key_id}
             )
             for found in named & key_ids:
                 holding.setdefault(found, []).append(path)

@@ -230,11 +230,11 @@ def parts_of(revision: Record, group_name: str | None = None) -> frozenset[str]:
 def find_deposited_group(vault: Vault) -> str | None:
     """The group whose shares a deposit has; None in a vault that is none."""
     # Not at the top: an archive that is whole never gets here.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 
     try:
         content = vault.read([paths.MANIFEST]).get(paths.MANIFEST)
-        return deposit_format.read_manifest(content).group if content else None
+        return Manifest.read_unverified(content).group if content else None
     except (FormatError, VaultForbidden):
         return None
 

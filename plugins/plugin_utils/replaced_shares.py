@@ -14,19 +14,16 @@ when its heirs open theirs. Who asks here learns what the vault proves of that:
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import make_group_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import make_group_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
@@ -84,17 +81,9 @@ class ReplacedShares:
         """Key ID and digest of all that this heir has taken over from a former agent, or as one of a new group."""
         pair = (former_id, heir.agent_id, heir.signing_certificate)
         if pair not in self._taken:
-            self._taken[pair] = frozenset(self._walk(former_id, heir))
+            shares = handovers.walk_signed_for(self._vault, former_id, heir, paths.takeover, paths.succession)
+            self._taken[pair] = frozenset((share.key_id, share.share) for share in shares)
         return self._taken[pair]
-
-    def _walk(self, former_id: str, heir: RecordedAgent) -> Iterator[tuple[str, str]]:
-        for path_of in (paths.takeover, paths.succession):  # the latter of who has proven the shares of a new group
-            for envelope in handovers.read_takeovers(self._vault, former_id, heir.agent_id, path_of):
-                with contextlib.suppress(RecoveryError, FormatError):  # not the heir's word, or no takeover
-                    takeover = takeover_statement.verify_takeover(
-                        envelope, heir.signing_certificate, heir.agent_id, former_id
-                    )
-                    yield from ((share.key_id, share.share) for share in takeover.shares)
 
 
 def _list_former(revisions: Iterable[Record]) -> set[str]:

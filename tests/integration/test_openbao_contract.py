@@ -16,6 +16,7 @@ from openbao_cluster import Cluster, Node
 from vault_contract import VaultContract
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import server_listing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
@@ -111,7 +112,7 @@ def test_what_others_have_put_there_stops_nobody(alone: Cluster) -> None:
         assert sorted(problem.kind for problem in report.problems) == ["stranger"] * 3 + ["unparsable"]
 
 
-def _append(vault: Vault) -> event_log.Head:
+def _append(vault: Vault) -> Head:
     return event_log.append(vault, action="test", outcome="success", actor="a", host="h")
 
 

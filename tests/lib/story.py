@@ -30,12 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.age
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import (
-    FlowResult,
-    HostTask,
-    digest_of,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask, digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import (

@@ -29,11 +29,12 @@ HOST_LAYERS = [
     ["_files"],
     ["_tokens"],
     ["_receipts", "_exports"],
-    ["_keys"],
+    ["_keys", "_statements"],
     ["_usage", "_sealing"],
     ["_discovery"],
     ["_data"],
     ["_recovery", "_delivery"],
+    ["_membership"],
     ["_module"],
     ["_flow"],
 ]

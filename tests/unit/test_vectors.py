@@ -20,11 +20,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
-    approval_statement,
-    lift_statement,
-    request_statement,
-)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     cms_open,
     post_quantum_keys,
@@ -32,7 +27,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     share_text,
     wrapped_key_open,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy.policy_loading import load_policy
 
 FOLDER = Path(__file__).resolve().parent.parent / "vectors"
@@ -89,17 +87,17 @@ def _read(vector: dict, folder: Path) -> bytes | None:
 def _again(kind: str, data: bytes) -> None:
     """Parse, and write again where there is a writer: it must give the same bytes."""
     if kind == "event":
-        event_format.parse(data)
+        event_statement.parse(data)
     elif kind.endswith("approval"):
-        approval_statement.parse(data)
+        Approval.parse(data)
     elif kind == "lift":
-        lift_statement.parse(data)
+        Lift.parse(data)
     else:
         parse, dump = {
             "json": (canonical.loads, canonical.dumps),
             "text": (share_text.parse, share_text.dump),
             "record": (record.parse, record.dump),
-            "request": (request_statement.parse, request_statement.dump),
+            "request": (RecoveryRequest.parse, RecoveryRequest.dump),
         }[kind.rpartition("-")[2]]
         assert dump(parse(data)) == data
 

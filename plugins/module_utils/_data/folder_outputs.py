@@ -12,21 +12,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    kept_plaintext,
-    streamed_output,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import kept_plaintext, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.folder_contents import File, find_root
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    Item,
-    describe_failure,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    KeyopsError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Item, describe_failure
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
 
 
 @dataclass(frozen=True)

@@ -42,11 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
     Tally,
     describe_failure,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import (
-    containers,
-    mail_files,
-    single_messages,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mail_files, single_messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataUnsupported,
     FileError,

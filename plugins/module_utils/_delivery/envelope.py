@@ -19,10 +19,7 @@ import os
 import re
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    note_missing_library,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, cms_seal

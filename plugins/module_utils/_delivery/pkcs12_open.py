@@ -34,11 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber,
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 
 try:
-    from cryptography.hazmat.primitives.serialization import (
-        Encoding,
-        NoEncryption,
-        PrivateFormat,
-    )
+    from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
     from cryptography.hazmat.primitives.serialization.pkcs12 import load_key_and_certificates
 except ImportError as error:
     note_missing_library(error)

@@ -19,16 +19,13 @@ import re
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    UnknownVersion,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, UnknownVersion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 
 VERSION = "keyops-record/1"
 SECOND_VERSION = "keyops-record/2"
 
+MOST_AGENTS = 255
 _FIELDS = {
     **{"key_id": str, "number": int, "key_owner": str, "usage": str, "algorithm": str, "public_key": str},
     **{"host": str, "place": str, "created": str, "sealed_key": str, "certificates": list, "groups": list},
@@ -186,7 +183,7 @@ def _parse_group(value: Any, agent_fields: dict) -> RecordedGroup:
     canonical.check_fields(value, _GROUP, "record group")
     agents = tuple(_parse_agent(item, agent_fields) for item in value["agents"])
     check_digest(value["kek_id"], 32)
-    _require(1 <= value["threshold"] <= len(agents) <= 255, "the threshold does not fit the number of agents")
+    _require(1 <= value["threshold"] <= len(agents) <= MOST_AGENTS, "the threshold does not fit the number of agents")
     _require(len({agent.agent_id for agent in agents}) == len(agents), "an agent is named twice")
     return RecordedGroup(value["name"], value["threshold"], value["kek_id"], agents)
 

@@ -27,13 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
     note_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    der,
-    identity,
-    pem,
-    pkcs8,
-    soundness,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem, pkcs8, soundness
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 
 try:

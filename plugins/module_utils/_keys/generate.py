@@ -15,8 +15,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD, NONSIGNING, check_new
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm

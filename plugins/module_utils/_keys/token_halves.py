@@ -26,7 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PossessionNotProven,
     TokenError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, objects
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 

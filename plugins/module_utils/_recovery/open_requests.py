@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnknownVersion,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 _VERSION = "keyops-open-request/1"
 _SECOND_VERSION = "keyops-open-request/2"

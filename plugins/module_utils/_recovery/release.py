@@ -37,11 +37,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_certificate,
     key_id_of_private_key,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approval_statement import ReleasedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_seal, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import ReleasedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,7 @@ class AgentKeys:
     agent_id: str
     signer_id: str
     encryption_key: object = field(repr=False)
-    signing_key: object = field(repr=False)
+    signing_key: Any = field(repr=False)
     wrapping_key: object = field(default=None, repr=False)
     allow_file: bool = False
     load_post_quantum_key: Callable[[], Any] | None = field(default=None, repr=False)

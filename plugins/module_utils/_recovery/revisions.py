@@ -21,12 +21,9 @@ from functools import lru_cache
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import could_agree
 
 _CURVES = ("ec-p256", "ec-p384", "ec-p521")
 _SIGNING = (*_CURVES, "ed25519", "ed448")
@@ -81,12 +78,8 @@ def list_voiceless(revision: Record) -> list[str]:
 
 
 def has_quorum(revision: Record) -> bool:
-    """Whether the agents of any of its groups could agree: m of them, with different signing keys."""
-    return any(len(_list_signers(group)) >= group.threshold for group in revision.groups)
-
-
-def _list_signers(group: RecordedGroup) -> set[str]:
-    return {_read_key_id(agent.signing_certificate, _SIGNING) for agent in group.agents if _has_voice(agent)}
+    """Whether the agents of any of its groups could agree."""
+    return any(could_agree(group, list(filter(_has_voice, group.agents))) for group in revision.groups)
 
 
 def _has_voice(agent: RecordedAgent) -> bool:

@@ -24,10 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    cms_parts,
-    post_quantum_keys,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, post_quantum_keys
 
 try:
     from cryptography.hazmat.primitives import hashes

@@ -23,11 +23,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    certificate_reading,
-    embedded,
-    folder_walk,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, embedded, folder_walk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import (
     AS_ROOT,
     MEND,

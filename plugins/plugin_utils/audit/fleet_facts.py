@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.finding_kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey
 
 

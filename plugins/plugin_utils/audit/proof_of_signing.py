@@ -23,10 +23,7 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    note_missing_library,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading as certificates

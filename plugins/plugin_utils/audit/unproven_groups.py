@@ -12,9 +12,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement, successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import awaited_takeovers, destroyed_archives, handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Finding
@@ -96,7 +96,7 @@ def _list_made(vault: Vault, certificates: dict[str, bytes]) -> Iterator[tuple[s
             for name, envelope in vault.read(wanted[start : start + _PAGE]).items():
                 signer_id = name.split("/")[3]
                 with contextlib.suppress(RecoveryError, FormatError):  # not this agent's word, or about something else
-                    handover = handover_statement.verify_handover(envelope, certificates[signer_id])
+                    handover = Handover.verify(envelope, certificates[signer_id])
                     if isinstance(handover.successor, NewGroup) and not handover.recipient_id:
                         yield signer_id, handover
 

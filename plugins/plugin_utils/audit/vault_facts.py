@@ -15,6 +15,7 @@ from itertools import islice
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     event_log,
     freezes,
@@ -27,7 +28,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds, unproven_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Finding, ReceiptSeen, VaultSeen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_check import LogReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import ArchivedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.status import activity

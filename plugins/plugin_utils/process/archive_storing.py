@@ -12,10 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DigestMismatch,
-    RecordMismatch,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DigestMismatch, RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
@@ -26,18 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedKey,
     SealedShare,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    places,
-    records,
-    signing_register,
-    stored_shares,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import places, records, signing_register, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import signing_alarm, task_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.archive_decisions import (
-    Decision,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.archive_decisions import Decision
 
 if TYPE_CHECKING:  # most archives have no post-quantum layer, and load nothing of it
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient

@@ -19,11 +19,8 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import (
-    Decision,
-    Quorum,
-    Target,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     agent_proofs,
     decisions,
@@ -98,22 +95,22 @@ class _Work:
         """Destroy the shares of these keys."""
         vault = self._task.vault
         sound, present = decisions.read_revisions(vault, [target.key_id for target in page])
-        quorum = decisions.read_quorum(vault, self._decision_id, self._decision, present)
-        approved = {key_id: revisions for key_id, revisions in present.items() if quorum.has_decided(revisions)}
+        poll = decisions.read_poll(vault, self._decision_id, self._decision, present)
+        approved = {key_id: revisions for key_id, revisions in present.items() if decisions.is_decided(poll, revisions)}
         self._approved.update(approved)
         self.absent.update(
             agent.name
             for revisions in present.values()
             for agent in list_agents(revisions)
-            if not quorum.has_approved(agent)
+            if not has_voted(agent, poll)
         )
         named = {digest for target in page for digest in target.sealed_keys}
         known = {key_id: sound[key_id] for key_id in approved}
-        replaced = self._find_replaced(known, approved, quorum, named)
+        replaced = self._find_replaced(known, approved, poll, named)
         for revision in (revision for revisions in known.values() for revision in revisions):
             self._taken.update(handed_messages.list_taken(revision, replaced.keys()))
-        self._unseen.update(self._find_unseen(approved, quorum, named))
-        own = self._find_own(approved, quorum, named)
+        self._unseen.update(self._find_unseen(approved, poll, named))
+        own = self._find_own(approved, poll, named)
         existing = vault.exists(replaced)
         bare = {**own, **{path: key_id for path, key_id in replaced.items() if path in existing}}
         self._destroy(bare.keys(), set(bare.values()), "shares without their post-quantum layer")
@@ -151,30 +148,30 @@ class _Work:
             task_events.write(self._task, "protect", "success", [(key_id, what) for key_id in sorted(key_ids)], detail)
             self._task.vault.destroy(going)
 
-    def _find_own(self, approved: Mapping[str, Iterable[Record]], quorum: Quorum, named: Set[str]) -> dict[str, str]:
+    def _find_own(self, approved: Mapping[str, Iterable[Record]], poll: Poll, named: Set[str]) -> dict[str, str]:
         """The shares that go of agents who have approved, each with its key ID."""
         wanted = {
             path_of(agent): key_id
             for key_id, revisions in approved.items()
             for agent in list_agents(revisions)
-            if agent.share in named and quorum.has_approved(agent)
+            if agent.share in named and has_voted(agent, poll)
         }
         return {path: wanted[path] for path in stored_shares.find_twins(self._task.vault, wanted)}
 
-    def _find_unseen(self, approved: handovers.Sound, quorum: Quorum, named: Set[str]) -> set[str]:
+    def _find_unseen(self, approved: handovers.Sound, poll: Poll, named: Set[str]) -> set[str]:
         agents = (agent for revisions in approved.values() for agent in list_agents(revisions))
-        unseen = {path_of(agent) for agent in agents if agent.share not in named or not quorum.has_approved(agent)}
+        unseen = {path_of(agent) for agent in agents if agent.share not in named or not has_voted(agent, poll)}
         return {name_digest(path) for path in unseen - self._task.vault.exists(unseen)}
 
     def _find_replaced(
-        self, sound: handovers.Sound, approved: handovers.Sound, quorum: Quorum, named: Set[str]
+        self, sound: handovers.Sound, approved: handovers.Sound, poll: Poll, named: Set[str]
     ) -> dict[str, str]:
         """The same of former agents, also where they are gone already."""
         replaced = {
             path: heirs for path, heirs in self._replaced.find(sound, approved).items() if name_digest(path) in named
         }
         heirs = {heir for some in replaced.values() for each in some for heir in each.agents}
-        opening = {heir for heir in heirs if heir.share in named and quorum.has_approved(heir)}
+        opening = {heir for heir in heirs if heir.share in named and has_voted(heir, poll)}
         bare = stored_shares.find_without_layer(self._task.vault, map(path_of, opening))
         opening = {heir for heir in opening if path_of(heir) not in bare}
         able = opening - self._find_unproven(opening)
@@ -184,7 +181,7 @@ class _Work:
             if all(each.are_enough(opening.__contains__) for each in replaced[path]):
                 self.unproven.update(heir.name for heir in waiting & (opening - able))
             else:
-                self.silent.update(heir.name for heir in waiting if not quorum.has_approved(heir))
+                self.silent.update(heir.name for heir in waiting if not has_voted(heir, poll))
         return {path: key_id for key_id, revisions in sound.items() for path in list_shares(revisions) & going}
 
     def _find_unproven(self, heirs: Set[RecordedAgent]) -> set[RecordedAgent]:

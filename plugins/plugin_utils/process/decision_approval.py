@@ -17,9 +17,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import describe_requester
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, destroyed_archives, handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
@@ -110,10 +110,7 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
     return {
         **{"changed": reply.changed, "decision_id": decision_id, "purpose": decision.purpose},
         **{"reason": decision.reason, **about.show()},
-        "requester": {
-            "subject": show(public_keys.subject_of(decision.requester_certificate)),
-            "key_id": key_id_of_certificate(decision.requester_certificate),
-        },
+        "requester": describe_requester(decision.requester_certificate),
     }
 
 

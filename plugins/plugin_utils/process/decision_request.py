@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     decisions,
     destroyed_archives,
@@ -51,7 +51,7 @@ def run(task: ControllerTask) -> dict:
     except FormatError as error:
         raise OptionError(str(error)) from error
     signing_key = read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
-    decision_id, envelope = decision_statement.sign(decision, signing_key)
+    decision_id, envelope = decision.make_id(), decision.sign(signing_key)
     decision_statement.verify(envelope, decision_id)  # key and certificate belong together
     if not task.check_mode:
         detail = f"decision {decision_id}: {params['reason']}"

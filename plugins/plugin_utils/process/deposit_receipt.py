@@ -9,7 +9,8 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format, deposits, numbered
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import DepositReceipt
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposits, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.deposit_verification import read_depositor
@@ -21,7 +22,7 @@ def run(task: ControllerTask) -> dict:
     """Store the receipt; list the group's keys that are not current in its deposit."""
     certificate = read_depositor(task.params["certificate"], "certificate")
     content = _files.read_file(task.params["receipt"], 1024 * 1024)
-    receipt = deposit_format.verify_receipt(content, certificate)
+    receipt = DepositReceipt.verify(content, certificate)
     name = deposits.hash_group(receipt.group)
     is_new = content not in numbered.read(task.vault, paths.deposit_receipt, [name])[name]
     survey = read_survey(task.vault, task.params["recovery_groups"])

@@ -23,7 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposit_format, handovers, records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import (
+    DepositReceipt,
+    Manifest,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import deposits, handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 
 
@@ -36,8 +40,8 @@ def run(task: ControllerTask) -> dict:
         raise ObjectNotFound(
             "vault: this is no deposit; it has no manifest. Have the owner write it with escrow_deposit"
         )
-    manifest = deposit_format.verify_manifest(envelope, certificate)  # 1
-    if deposit_format.digest_of(task.vault) != (manifest.objects, manifest.digest):  # 2
+    manifest = Manifest.verify(envelope, certificate)  # 1
+    if deposits.digest_of(task.vault) != (manifest.objects, manifest.digest):  # 2
         raise DigestMismatch(
             "vault: the deposit does not hold what its manifest says: something was changed, added or lost on its way. "
             "Have the owner hand it over again"
@@ -65,7 +69,7 @@ def read_depositor(pem: str, option: str) -> bytes:
         raise OptionError(str(error)) from error
 
 
-def _check_keys(task: ControllerTask, manifest: deposit_format.Manifest) -> set[str]:
+def _check_keys(task: ControllerTask, manifest: Manifest) -> set[str]:
     """The owners of all keys; raises ObjectNotFound when one of them could not be opened from here."""
     owners: set[str] = set()
     for dummy, present in handovers.walk_present(task.vault):
@@ -77,16 +81,19 @@ def _check_keys(task: ControllerTask, manifest: deposit_format.Manifest) -> set[
     return owners
 
 
-def _write_receipt(task: ControllerTask, manifest: deposit_format.Manifest) -> bool:
+def _write_receipt(task: ControllerTask, manifest: Manifest) -> bool:
     dest = task.params["receipt"]
     if not os.path.isabs(dest):
         raise OptionError("receipt: is not an absolute path")
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
     existing = _files.read_existing(dest, 1024 * 1024)
-    if existing and deposit_format.is_receipt_of(existing.content, manifest):
+    earlier = DepositReceipt.list_unverified([existing.content] if existing else [])
+    if any((each.digest, each.deposited) == (manifest.digest, manifest.created) for each in earlier):
         return False
     if existing:
         raise OptionError(f"receipt: {dest} exists and is another receipt, or none; name another file")
     if not task.check_mode:
-        _files.replace_all([_files.NewFile(dest, deposit_format.sign_receipt(manifest, signing_key), mode=0o644)])
+        now = times.write_time(times.now())
+        receipt = DepositReceipt(manifest.group, now, manifest.created, manifest.keys, manifest.digest)
+        _files.replace_all([_files.NewFile(dest, receipt.sign(signing_key), mode=0o644)])
     return True

@@ -23,9 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    deposit_format,
     deposits,
     event_log,
     handovers,
@@ -87,29 +88,28 @@ def run(task: ControllerTask) -> dict:
     return {"changed": changed, **about, "results": list_lacking(survey, written), "warnings": warnings}
 
 
-def _make_manifest(deposit: Vault, group: str, keys: int, head: event_log.Head) -> deposit_format.Manifest:
-    objects, digest = deposit_format.digest_of(deposit)
-    return deposit_format.Manifest(
+def _make_manifest(deposit: Vault, group: str, keys: int, head: Head) -> Manifest:
+    objects, digest = deposits.digest_of(deposit)
+    return Manifest(
         group=group,
         created=times.write_time(times.now()),
         keys=keys,
         objects=objects,
         digest=digest,
-        log_number=head.number,
-        log_digest=head.digest,
+        log_head=head,
         left_out=(f"shares of other recovery groups than {group}", "requests, approvals, events, places"),
     )
 
 
-def _sign(task: ControllerTask, deposit: Vault, manifest: deposit_format.Manifest, signing_key: object) -> None:
+def _sign(task: ControllerTask, deposit: Vault, manifest: Manifest, signing_key: object) -> None:
     """Add the signed manifest, and the first event of the deposit's own log."""
-    deposit.create({paths.MANIFEST: deposit_format.sign_manifest(manifest, signing_key)})
-    head = f"event {manifest.log_number}, {manifest.log_digest}"
+    deposit.create({paths.MANIFEST: manifest.sign(signing_key)})
+    head = f"event {manifest.log_head.number}, {manifest.log_head.digest}"
     detail = f"group {manifest.group}: {manifest.keys} keys; the owner's log had {head}"
     event_log.append(deposit, action="deposit", outcome="success", actor=task.actor, host=task.host, detail=detail)
 
 
-def _read_deposit(dest: str, group: str) -> deposit_format.Manifest | None:
+def _read_deposit(dest: str, group: str) -> Manifest | None:
     """What is in the place of the deposit; None when that is free.
 
     Raises:
@@ -119,7 +119,7 @@ def _read_deposit(dest: str, group: str) -> deposit_format.Manifest | None:
         return None
     try:
         with open_vault({"backend": "sqlite", "path": dest}, check_mode=True) as vault:
-            manifest = deposit_format.read_manifest(vault.read([paths.MANIFEST])[paths.MANIFEST])
+            manifest = Manifest.read_unverified(vault.read([paths.MANIFEST])[paths.MANIFEST])
     except (VaultError, FormatError, KeyError) as error:
         raise OptionError(f"dest: {dest} exists and is no deposit; name another file") from error
     if manifest.group != group:

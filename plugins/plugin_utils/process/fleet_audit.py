@@ -15,10 +15,10 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.collector import pause_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.fleet_judgement import make_result
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report import audit_files
 

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import known_heads, places
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import (
     accepted_findings,
@@ -37,7 +38,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts
     VaultSeen,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import signing_response, task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import read_survey

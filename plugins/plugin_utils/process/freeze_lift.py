@@ -16,7 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id as id_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import lift_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, freezes, handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
@@ -74,8 +75,9 @@ def _lift(task: ControllerTask) -> dict:
         contents = freezes.read_contents(task.vault, [key_id])[key_id]  # another freeze may have come meanwhile
     is_same = id_of(key_id, contents) == freeze_id
     superseded = handovers.find_superseded(task.vault, {key_id: sound})[key_id]
-    lifted_for = lift_statement.find_lifted_revisions(sound, freeze_id, lifts, superseded) if is_same else frozenset()
-    outcome = {"lifted_for": sorted(lifted_for), "signed_by": _list_signers(sound, freeze_id, lifts)}
+    poll = lift_statement.make_poll(key_id, freeze_id, lifts)
+    lifted_for = freezes.find_lifted_revisions(sound, poll, superseded) if is_same else frozenset()
+    outcome = {"lifted_for": sorted(lifted_for), "signed_by": _list_signers(sound, poll)}
     results = [{**row, **outcome} for row in reply.raw["results"]]
     return add_warnings({**reply.raw, "results": results}, describe_problems([revisions]))
 
@@ -84,11 +86,11 @@ def _read_lifts(vault: Vault, key_id: str, freeze_id: str, sound: Sequence[Recor
     return freezes.read_lifts(vault, {key_id: freeze_id}, {key_id: freezes.agents_of(sound)})[key_id]
 
 
-def _list_signers(sound: Sequence[Record], freeze_id: str, lifts: _Lifts) -> list[dict]:
+def _list_signers(sound: Sequence[Record], poll: Poll) -> list[dict]:
     return [
         {
             **{"record": revision.number, "group": group.name, "threshold": group.threshold},
-            "agents": lift_statement.list_voices(revision, group, freeze_id, lifts),
+            "agents": [agent.name for agent in count_votes(group, poll).votes],
         }
         for revision in sound
         for group in revision.groups

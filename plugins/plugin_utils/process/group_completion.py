@@ -15,27 +15,23 @@ Until then the key keeps its old agents and their shares, and the task fails.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    RecoveryError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import successions, takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
@@ -108,15 +104,10 @@ class _Reshared:
     def _read_taken(self, agent_id: str) -> dict[tuple[handovers.Place, str], _Taken]:
         """What a new agent has signed for, by place and the digest of all shares' digests."""
         taken: dict[tuple[handovers.Place, str], _Taken] = {}
-        certificate = self._agents[agent_id].signing_certificate
-        for path_of in (paths.takeover, paths.succession):  # the second is the prover's
-            for envelope in handovers.read_takeovers(self._vault, self._group_id, agent_id, path_of):
-                with contextlib.suppress(RecoveryError, FormatError):  # not the agent's word, or no takeover
-                    takeover = takeover_statement.verify_takeover(envelope, certificate, agent_id, self._group_id)
-                    for share in takeover.shares:
-                        # All agents sign for the same places: these are in memory once.
-                        key = (share.place, share.share_digests)
-                        taken[self._keys.setdefault(key, key)] = (share.share, share.share_digest)
+        series = (paths.takeover, paths.succession)  # the second is the prover's
+        for share in handovers.walk_signed_for(self._vault, self._group_id, self._agents[agent_id], *series):
+            key = (share.place, share.share_digests)  # all agents sign for the same places: these are in memory once
+            taken[self._keys.setdefault(key, key)] = (share.share, share.share_digest)
         return taken
 
     def add_signers(self, revisions: Iterable[Record]) -> None:

@@ -9,15 +9,13 @@ What it has taken over before is left out, so a run that was ended goes on where
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import awaited_takeovers, handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
@@ -118,12 +116,8 @@ class _Inbox:
         self.own_id, self.new = own_id, new
         self.path_of = paths.succession if own_id == new.prover_id else paths.takeover
         self._vault, self._old_ids = task.vault, old_ids
-        self._taken: set[str] = set()
-        takeovers = handovers.read_takeovers(task.vault, new.agent_id, own_id, self.path_of)
-        self.taken_places = handovers.list_taken(takeovers)
-        for envelope in takeovers:
-            with contextlib.suppress(FormatError):  # whatever that is, it takes nothing over
-                self._taken.update(share.share for share in takeover_statement.read_takeover(envelope).shares)
+        taken = list(handovers.walk_taken(task.vault, new.agent_id, own_id, self.path_of))
+        self._taken, self.taken_places = {share.share for share in taken}, {share.place for share in taken}
         self._released = HandedOver(task.vault, paths.replacement, own_id)
         if own_id == new.prover_id:
             self._released.add_signers((old_ids | {agent.agent_id for agent in new.agents}) - {own_id})

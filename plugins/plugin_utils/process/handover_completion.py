@@ -12,25 +12,20 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    RecoveryError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import successions, takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver
@@ -123,12 +118,7 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
 
 def _read_taken(vault: Vault, successor: RecoveryAgent, agent_id: str) -> _Taken | None:
     """What this successor has signed for; None where that is nothing."""
-    shares: dict[Place, str] = {}
-    for envelope in handovers.read_takeovers(vault, agent_id, successor.agent_id):
-        with contextlib.suppress(RecoveryError, FormatError):  # not the successor's word: the shares count as missing
-            certificate = successor.signing_certificate
-            takeover = takeover_statement.verify_takeover(envelope, certificate, successor.agent_id, agent_id)
-            shares.update({share.place: share.share for share in takeover.shares})
+    shares = {each.place: each.share for each in handovers.walk_signed_for(vault, agent_id, successor, paths.takeover)}
     return _Taken(vault, successor, shares) if shares else None
 
 

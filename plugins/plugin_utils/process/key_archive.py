@@ -29,23 +29,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    RecoveryGroupError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import (
-    RecoveryGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    event_log,
-    keys_in_vault,
-    stored_shares,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, keys_in_vault, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import lost_keys, task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.archive_decisions import (
     Decision,

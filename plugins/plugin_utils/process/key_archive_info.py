@@ -11,13 +11,9 @@ from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedGroup,
-    check_id,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freeze_check, freezes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import stored_requests

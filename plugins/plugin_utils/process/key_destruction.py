@@ -13,16 +13,18 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RequestExpired
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import (
-    Decision,
-    Quorum,
-    Target,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     decisions,
     destroyed_archives,
@@ -32,7 +34,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
     bare_shares,
     destruction_certificate,
@@ -50,7 +51,8 @@ def run(task: ControllerTask) -> dict:
         raise OptionError(f"decision_id: this decision is about {decision.purpose}, and purpose is {purpose}")
     _require_current(task)
     pages = _choose_targets(task.vault, decision_id, decision)
-    signing_key = destruction_certificate.prepare(task) if purpose == "destroy" else None
+    path = task.params["certificate"]
+    signing_key = _prepare_certificate(task.params) if path and purpose == "destroy" else None
     with contextlib.nullcontext() if task.check_mode else task.vault.destroying():
         if purpose == "protect":
             result = bare_shares.destroy(task, decision_id, decision)
@@ -58,10 +60,20 @@ def run(task: ControllerTask) -> dict:
             rows = [row for page in pages for row in _destroy(task, decision_id, page, decision)]
             result = _describe(task, [*rows, *_list_expired(task.vault, decision, rows)])
     if signing_key and not task.check_mode:
-        destruction_certificate.write(task, decision, result["results"], signing_key)
+        made = destruction_certificate.make(task.vault, path, decision_id, decision.reason, result["results"])
+        if made:
+            _files.replace_all([_files.NewFile(path, made.sign(signing_key), mode=0o644)])
     would = "would be " if task.check_mode else ""
     states = {row["key_id"]: (would if row["changed"] else "") + row["state"] for row in result["results"]}
     return {**result, "summary": key_summary.summarize(task.vault, states)}
+
+
+def _prepare_certificate(params: Mapping) -> Any:
+    """The signing key. Raises OptionError, before anything is destroyed, if the certificate could not be written."""
+    if not params["signing_key"] or not os.path.isabs(params["certificate"]):
+        raise OptionError("certificate: is an absolute path, and needs a signing_key")
+    destruction_certificate.check_path(params["certificate"], params["decision_id"])
+    return read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
 
 
 def _require_current(task: ControllerTask) -> None:
@@ -113,8 +125,8 @@ def _describe(task: ControllerTask, results: list[dict]) -> dict:
 
 def _destroy(task: ControllerTask, decision_id: str, page: list[Target], decision: Decision) -> list[dict]:
     present = decisions.read_present(task.vault, [target.key_id for target in page])
-    quorum = decisions.read_quorum(task.vault, decision_id, decision, present)
-    states = {target.key_id: _judge(target, present[target.key_id], quorum) for target in page}
+    poll = decisions.read_poll(task.vault, decision_id, decision, present)
+    states = {target.key_id: _judge(target, present[target.key_id], poll) for target in page}
     condemned = [target for target in page if states[target.key_id] == "destroyed"]
     held = _find_held(task, condemned)
     if not task.check_mode and condemned:
@@ -141,7 +153,7 @@ def _destroy(task: ControllerTask, decision_id: str, page: list[Target], decisio
         {
             **{"key_id": target.key_id, "key_owner": target.key_owner, "changed": target.key_id in changed},
             "state": "gone" if target.key_id in walked and target.key_id not in changed else states[target.key_id],
-            "missing": quorum.describe_missing(present[target.key_id])
+            "missing": decisions.describe_missing(poll, present[target.key_id])
             if states[target.key_id] == "not approved"
             else "",
         }
@@ -158,8 +170,8 @@ def _find_held(task: ControllerTask, targets: Sequence[Target]) -> set[str]:
     )
 
 
-def _judge(target: Target, present: list[Record], quorum: Quorum) -> str:
+def _judge(target: Target, present: list[Record], poll: Poll) -> str:
     # A restored backup may have fewer sealed keys than the agents have decided to destroy.
     if not {revision.sealed_key for revision in present} <= set(target.sealed_keys):
         return "archived anew"
-    return "destroyed" if quorum.has_decided(present) else "not approved"
+    return "destroyed" if decisions.is_decided(poll, present) else "not approved"

@@ -68,14 +68,14 @@ def _lift(task: ControllerTask) -> dict:
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
         present, series = decisions.read_present(task.vault, held), decisions.read_holds(task.vault, held)
-        quorum = decisions.read_quorum(task.vault, decision_id, decision, present)
+        poll = decisions.read_poll(task.vault, decision_id, decision, present)
         for target in (target for target in page if target.key_id in held):
             if len(series[target.key_id]) != target.holds:
                 raise QuorumNotReached(
                     f"key {target.key_id[:16]}... has got a hold since the agents were asked; ask for a new decision"
                 )
-            if not quorum.has_decided(present[target.key_id]):
-                missing = quorum.describe_missing(present[target.key_id])
+            if not decisions.is_decided(poll, present[target.key_id]):
+                missing = decisions.describe_missing(poll, present[target.key_id])
                 raise QuorumNotReached(f"key {target.key_id[:16]}...: {missing} must run the playbook approve_decision")
         if held and not task.check_mode:
             task_events.write(

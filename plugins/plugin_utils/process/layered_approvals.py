@@ -16,10 +16,10 @@ import contextlib
 import os
 from collections.abc import Iterable, Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, MissingLibrary, OpenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OpenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.freezes import Walked
@@ -80,11 +80,9 @@ def take_off(task: ControllerTask, keys: Mapping[str, dict]) -> dict[str, dict]:
 def _list_layered(approvals: Mapping[str, Iterable[str]]) -> Iterator[tuple[str, bytes]]:
     """Digest and layered message of everything that these approvals release with a layer; nothing is verified."""
     for envelopes in approvals.values():
-        for envelope in envelopes:
-            with contextlib.suppress(FormatError):  # no approval; the host says so
-                payload = dsse.payload_of(canonical.decode(envelope), approval_statement.PAYLOAD_TYPE)
-                for share in approval_statement.parse(payload).shares:
-                    if share.message_digest:
-                        yield share.message_digest, share.message
-                    if share.wrapped_key_digest:
-                        yield share.wrapped_key_digest, share.wrapped_key
+        for approval in Approval.list_unverified(map(canonical.decode, envelopes)):
+            for share in approval.shares:
+                if share.message_digest:
+                    yield share.message_digest, share.message
+                if share.wrapped_key_digest:
+                    yield share.wrapped_key_digest, share.wrapped_key

@@ -8,16 +8,13 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    EventLogError,
-    FormatError,
-    OptionError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Event, Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 
 

@@ -14,8 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import awaited_takeovers, handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
@@ -119,7 +118,7 @@ def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
 def _read(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
     for agent_id, envelope in statements:
         with contextlib.suppress(FormatError):  # the takeover of a prover, or whatever that is
-            yield agent_id, handover_statement.read_handover(envelope)
+            yield agent_id, Handover.read_unverified(envelope)
 
 
 def _describe_released(said: Iterable[tuple[str, Handover]], names: Mapping[str, str]) -> str:
@@ -137,7 +136,7 @@ def _describe_released(said: Iterable[tuple[str, Handover]], names: Mapping[str,
 def _is_waiting(vault: Vault, signer_id: str, word: Handover, key_ids: Collection[str]) -> bool:
     """Whether the successor has got shares of these keys, and has not taken them over."""
     successor_id = word.successor.agent_id
-    taken = handovers.list_taken(handovers.read_takeovers(vault, word.agent_id, successor_id))
+    taken = {share.place for share in handovers.walk_taken(vault, word.agent_id, successor_id)}
     return any(
         share.key_id in key_ids and share.place not in taken
         for dummy, dummy2, handover in handovers.walk_handovers(vault, paths.handover, successor_id, signer_id)

@@ -14,14 +14,13 @@ requester may have another key since.
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterable, Iterator
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest, check_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format, event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
     approving_agents,
@@ -93,7 +92,7 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
     while high > 0:
         names = [paths.event(number) for number in range(high, max(0, high - size), -1)]
         objects = vault.read(names)
-        for event in _walk_events(objects[name] for name in names if name in objects):
+        for event in event_statement.parse_all(map(objects.get, names)):
             what = (event.action, event.outcome)
             if what == ("recover_data", "success") and event.detail.startswith(sealed):
                 return event.detail[len(sealed) :].partition(",")[0]
@@ -101,12 +100,6 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
                 return None
         high, size = high - size, min(2 * size, _LONGEST_LOOK)
     return None
-
-
-def _walk_events(contents: Iterable[bytes]) -> Iterator[event_log.Event]:
-    for content in contents:
-        with contextlib.suppress(FormatError):  # lifecycle_log_info reports it
-            yield event_format.parse(content)
 
 
 def _write_detail(request_id: str, summary: str) -> str:

@@ -15,7 +15,7 @@ import time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.share_handover import read_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (

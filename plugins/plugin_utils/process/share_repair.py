@@ -10,8 +10,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ag
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed import change_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.handed_over import HandedOver

@@ -8,10 +8,7 @@ from __future__ import annotations
 
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ObjectNotFound,
-    OptionError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, records
@@ -68,7 +65,7 @@ def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
 def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[list[dict], set[str]] | None:
     """The rows, and the IDs of the keys that are left; None if nothing of this predecessor was handed over."""
     signers, shares, wanted = _find_shares(task, own_id, predecessor_id)
-    taken = handovers.list_taken(handovers.read_takeovers(task.vault, predecessor_id, own_id))
+    taken = {share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
     handed = (
         (envelope, {share.place for share in handover.shares})
         for signer in sorted(signers)

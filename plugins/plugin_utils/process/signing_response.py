@@ -17,12 +17,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import VaultSeen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.vault_facts import ACTION
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import DETAIL_LIMIT, Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import DETAIL_LIMIT
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 
 REASON = "archived, and evidence shows that it signs"

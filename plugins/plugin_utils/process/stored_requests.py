@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest_stored
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
@@ -41,7 +41,7 @@ def read(vault: Vault, request_id: str) -> bytes:
 def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
     """The key IDs in a request, unverified: only to know what to fetch; the agent's machine verifies the request."""
     with _naming(request_id):
-        return list(requests.parse(requests.payload_of(envelope)).key_ids)
+        return list(RecoveryRequest.read_unverified(envelope).key_ids)
 
 
 def _explain_missing(vault: Vault) -> str:

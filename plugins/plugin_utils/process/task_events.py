@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask, HostFailed
 
@@ -28,7 +29,7 @@ def write(
     keys: Iterable[tuple[str, str]] = (),
     detail: str = "",
     new_keys: bool = False,
-) -> event_log.Head:
+) -> Head:
     """One event of this task.
 
     Args:
@@ -53,7 +54,7 @@ def write(
     return head
 
 
-def remember_head(task: ControllerTask, head: event_log.Head, binds_copies: bool = False) -> None:
+def remember_head(task: ControllerTask, head: Head, binds_copies: bool = False) -> None:
     """Keep a head outside the vault. Work that is done does not fail for want of a state directory."""
     if not task.check_mode:
         try:

@@ -22,16 +22,13 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    EventLogError,
-    FormatError,
-    OptionError,
-    VaultStillUsed,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, OptionError, VaultStillUsed
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_check, event_format, event_log, moved_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_check, event_log, moved_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Event, Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.named import NamedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault_copy import Copier, Count
@@ -134,11 +131,7 @@ def _check_closed(source: NamedVault, closed: Head) -> None:
 
 
 def _find_event(vault: Vault, number: int) -> Event | None:
-    content = vault.read([paths.event(number)]).get(paths.event(number))
-    try:
-        return event_format.parse(content) if content else None
-    except FormatError:
-        return None
+    return next(event_statement.parse_all(vault.read([paths.event(number)]).values()), None)
 
 
 def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:

@@ -19,8 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 

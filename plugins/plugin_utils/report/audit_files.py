@@ -24,8 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Ne
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.audit_outcome import FORMAT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head
 
 OUTCOME, HEAD, HISTORY = "audit.json", "head.json", "history"
 #: Bytes of an outcome, which grows with the fleet (100,000 keys make 150 MB), and of the small files.

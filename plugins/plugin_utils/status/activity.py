@@ -10,27 +10,26 @@ and ``verify_log`` verify it.
 
 from __future__ import annotations
 
-import contextlib
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import (
     approval_statement,
     decision_statement,
+    event_statement,
     request_statement,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Decision
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, event_format
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.roster import Agent, Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
 
@@ -62,12 +61,8 @@ def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
     """The events of ``ACTIONS``; with key IDs, all events."""
     # Members are sorted, so an unsigned event begins with its action. Parsing the others would double the time.
     beginnings = (b'{"payload":', *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
-    events = []
-    for dummy, content in _walk(vault, "events/"):
-        if key_ids or content.startswith(beginnings):
-            with contextlib.suppress(FormatError):  # the audit reports it
-                events.append(event_format.parse(content))
-    return events
+    wanted = (content for dummy, content in _walk(vault, "events/") if key_ids or content.startswith(beginnings))
+    return list(event_statement.parse_all(wanted))
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
@@ -142,20 +137,14 @@ def _describe_request(
 ) -> Iterator[dict]:
     if not (remaining := _list_remaining(survey, request.key_ids, done)):
         return
-    envelopes: dict[tuple[str, ...], list[bytes]] = {}
+    envelopes: dict[str, dict[str, list[bytes]]] = {}
     for path, content in _walk(vault, f"approvals/{request_id}/"):
-        envelopes.setdefault(tuple(path.split("/")[2:4]), []).append(content)
-
-    def has_approved(key_id: str, agent: RecordedAgent) -> bool:
-        for envelope in envelopes.get((key_id, agent.agent_id), ()):
-            with contextlib.suppress(FormatError, RecoveryError):  # the agent is still awaited
-                approval_statement.verify(envelope, agent.signing_certificate, request_id, key_id, agent.agent_id)
-                return True
-        return False
-
-    votes = _Votes(survey.roster, request.requester_certificate)
+        key_id, dummy, rest = path.split("/", 2)[2].partition("/")
+        envelopes.setdefault(key_id, {}).setdefault(rest.partition("/")[0], []).append(content)
+    votes = _Votes(survey.roster)
     for found in remaining:
-        votes.count([route.revision for route in found.routes], partial(has_approved, found.key.key_id))
+        poll = approval_statement.make_poll(request_id, request, found.key.key_id, envelopes.get(found.key.key_id, {}))
+        votes.count([route.revision for route in found.routes], poll)
     about = {"id": request_id, "host": request.host, "key_owner": request.key_owner, "reason": request.reason}
     is_drill = request.key_owner.startswith(_DRILL_OWNER)
     yield {**about, "drill": is_drill, "expires": request.expires, "key_count": len(remaining), **votes.describe()}
@@ -170,10 +159,10 @@ def _describe_decision(
     if not remaining:
         return
     present = decisions.read_present(vault, [found.key.key_id for found in remaining])
-    quorum = decisions.read_quorum(vault, decision_id, decision, present)
-    votes = _Votes(survey.roster, decision.requester_certificate)
+    poll = decisions.read_poll(vault, decision_id, decision, present)
+    votes = _Votes(survey.roster)
     for revision in (revision for revisions in present.values() for revision in revisions):
-        votes.count([revision], quorum.has_approved)  # a decision needs a quorum for every revision
+        votes.count([revision], poll)  # a decision needs a quorum for every revision
     about = {"id": decision_id, "purpose": decision.purpose, "reason": decision.reason, "expires": decision.expires}
     # A decision does not count for a key that has got a hold since, even if that was released again.
     since = decisions.read_holds(vault, present if decision.purpose != "protect" else ())
@@ -185,28 +174,23 @@ def _describe_decision(
 class _Votes:
     """Who has approved one request or decision, and who is awaited. For display: it authorizes nothing."""
 
-    def __init__(self, roster: Roster, requester_certificate: bytes) -> None:
-        self._roster, self._requester = roster, identity.key_id_of_certificate(requester_certificate)
+    def __init__(self, roster: Roster) -> None:
+        self._roster = roster
         self._approved: set[str] = set()
         self._awaited: set[str] = set()
         self._needed, self._is_possible = 0, True
 
-    def count(self, revisions: Iterable[Record], has_approved: Callable[[RecordedAgent], bool]) -> None:
+    def count(self, revisions: Iterable[Record], poll: Poll) -> None:
         """Add a key for which any group of these revisions will do; the one that is closest to a quorum is shown."""
         options = []
         for group in (group for revision in revisions for group in revision.groups):
-            approved = [agent for agent in group.agents if has_approved(agent)]
-            others = (self._roster.find(agent) for agent in group.agents if agent not in approved)
-            awaited = [agent.name for agent in others if agent and self._may_vote(agent)]
-            needed = max(group.threshold - len(approved), 0)
-            options.append((needed > len(awaited), needed, awaited))
-            self._approved.update(agent.name for agent in approved)
+            tally = count_votes(group, poll)
+            awaited = [agent.name for agent in map(self._roster.find, tally.awaited) if agent and agent.can_approve]
+            options.append((tally.missing > len(awaited), tally.missing, awaited))
+            self._approved.update(agent.name for agent in tally.votes)
         is_short, needed, awaited = min(options, key=lambda option: option[:2], default=(True, 0, []))
         self._needed, self._is_possible = max(self._needed, needed), self._is_possible and not is_short
         self._awaited.update(awaited if needed else ())
-
-    def _may_vote(self, agent: Agent) -> bool:
-        return agent.can_approve and self._requester not in (agent.agent_id, agent.signer_id)
 
     def describe(self) -> dict:
         """Members of a row."""

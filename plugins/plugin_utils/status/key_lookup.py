@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import (
     ArchivedKey,
     Recoverability,

@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_format import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability.assessment import (
     ABSENT,

@@ -12,11 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    VaultSealed,
-    VaultUnavailable,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultSealed, VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_options import ServerOptions
 
 with suppress(ImportError):  # server.py says that hvac, which needs it, is missing

@@ -26,11 +26,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encrypted_marks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
-    ber_walk,
-    messages,
-    opaque_content,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages, opaque_content
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import DECRYPTED, FAILED
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import (

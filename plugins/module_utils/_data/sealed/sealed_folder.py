@@ -17,6 +17,7 @@ Invariants:
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 import stat
 from collections.abc import Iterable, Iterator
@@ -36,27 +37,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.seal
     SUMMARY,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile, drafts_of, sync
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    KeyopsError,
-    SignatureInvalid,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import is_leftover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import (
+    ChecksumList,
+    MissingKey,
+    RecoveredData,
+    UsedKey,
+)
 
-PAYLOAD_TYPE = "application/vnd.keyops.recovered-data.v1+json"
-_VERSION = "keyops-recovered-data/1"
-_FIELDS = {
-    **{"request_id": str, "key_owner": str, "host": str, "reason": str, "created": str, "keys": list},
-    **{"missing": list, "sources": list, "failures": list, "failed": int, "outputs": dict, "inputs": dict},
-    **{"requester_certificate": str},
-}
-_LIST = {"files": int, "sha256": str}
-_KEY = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
-_MISSING = {"key_id": str, "reason": str, "detail": str}
 #: A summary has the first failures only; hundreds of thousands of sources fit.
 _SUMMARY_LIMIT = 256 * 1024 * 1024
 _MOST_REPORTED = 20
@@ -127,10 +118,13 @@ def seal(folder: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> 
     _make_read_only(folder)
     inputs_list = _write_list(os.path.join(folder, SOURCES), sum_inputs(inputs))
     outputs_list = _write_list(os.path.join(folder, OUTPUTS), _sum_below(folder))
-    value = {name: getattr(case, name) for name in _FIELDS if name not in ("created", "outputs", "inputs")}
-    value.update(format=_VERSION, created=times.write_time(times.now()), outputs=outputs_list, inputs=inputs_list)
-    value["requester_certificate"] = canonical.encode(case.requester_certificate)
-    envelope = dsse.sign(canonical.dumps(value), PAYLOAD_TYPE, signing_key)
+    members = {
+        **vars(case),
+        "keys": tuple(UsedKey(**key) for key in case.keys),
+        "missing": tuple(MissingKey(**key) for key in case.missing),
+    }
+    summary = RecoveredData(**members, created=times.write_time(times.now()), outputs=outputs_list, inputs=inputs_list)
+    envelope = summary.sign(signing_key)
     _files.replace(NewFile(os.path.join(folder, SUMMARY), envelope, 0o400))
     return canonical.hash_bytes(envelope)
 
@@ -153,32 +147,15 @@ def verify(folder: str, certificate: bytes | None) -> Verified:
         SignatureInvalid: it was not signed with this certificate's key.
     """
     envelope = _files.read_file(os.path.join(folder, SUMMARY), _SUMMARY_LIMIT)
-    named = canonical.decode(_parse(dsse.payload_of(envelope, PAYLOAD_TYPE))["requester_certificate"])
+    named = RecoveredData.read_unverified(envelope).requester_certificate
     signer = certificate or named
     if key_id_of_certificate(signer) != key_id_of_certificate(named):  # of the same key, it may have been renewed since
-        public_keys.verify(envelope, PAYLOAD_TYPE, named)
+        RecoveredData.verify(envelope, named)
         raise SignatureInvalid(
             f"it is signed by another requester's key ({key_id_of_certificate(named)[:16]}...): give its certificate"
         )
-    summary = _parse(public_keys.verify(envelope, PAYLOAD_TYPE, signer))
+    summary = json.loads(RecoveredData.verify(envelope, signer).dump())
     return Verified(summary, signer, canonical.hash_bytes(envelope), tuple(_find_problems(folder, summary)))
-
-
-def _parse(payload: bytes) -> dict:
-    value = canonical.load_object(payload, _VERSION, _FIELDS)
-    times.parse(value["created"])
-    for name in ("outputs", "inputs"):
-        canonical.check_fields(value[name], _LIST, name)
-        check_digest(value[name]["sha256"])
-    for key in value["keys"]:
-        canonical.check_fields(key, _KEY, "key")
-        check_digest(key["key_id"])
-    for key in value["missing"]:
-        canonical.check_fields(key, _MISSING, "a missing key")
-        check_digest(key["key_id"])
-    if value["request_id"]:
-        check_digest(value["request_id"])
-    return value
 
 
 def _find_problems(folder: str, summary: dict) -> Iterator[str]:
@@ -238,7 +215,7 @@ def _sum_below(folder: str) -> Iterator[tuple[str, str]]:
             yield name, digest_of(path)
 
 
-def _write_list(path: str, sums: Iterable[tuple[str, str]]) -> dict:
+def _write_list(path: str, sums: Iterable[tuple[str, str]]) -> ChecksumList:
     """Write a list as sha256sum does; returns its digest and its number of files."""
     count, listed = 0, hashlib.sha256()
     with drafts_of([NewFile(path, b"", 0o400)]) as (drafts, folders):
@@ -251,7 +228,7 @@ def _write_list(path: str, sums: Iterable[tuple[str, str]]) -> dict:
         sync([drafts[0].descriptor])
         drafts[0].rename()
         sync(folders)
-    return {"files": count, "sha256": listed.hexdigest()}
+    return ChecksumList(count, listed.hexdigest())
 
 
 def _write_line(name: str, digest: str) -> bytes:

@@ -20,14 +20,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequesterApproves,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys_of_agent, personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
     key_id_of_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
 
 
 def run(task: HostTask) -> FlowResult:
@@ -48,8 +49,9 @@ def run(task: HostTask) -> FlowResult:
         own = [agent_id for agent_id, signer_id in relay["agents"].items() if signer_id == signer]
         if not own:
             raise AgentUnknown(f"no record of these keys names an agent {params['agent']!r} with this signing key")
+        now = times.write_time(times.now())
         signed = {
-            agent_id: decision_statement.approve(params["decision_id"], decision.purpose, agent_id, signing_key)
+            agent_id: DecisionApproval(params["decision_id"], decision.purpose, agent_id, now).sign(signing_key)
             for agent_id in own
             if not relay["approvals"].get(agent_id)
         }  # 3

@@ -60,9 +60,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
+    approved_keys,
     archived_certificates,
     open_requests,
-    quorum,
 )
 
 
@@ -230,7 +230,7 @@ def _recover_keys(task: HostTask, state_dir: str, request_id: str) -> _Keys:
     return keys
 
 
-def _make_decryptor(key_id: str, opened_key: quorum.Opened, records: list[str]) -> Decryptor:
+def _make_decryptor(key_id: str, opened_key: approved_keys.Opened, records: list[str]) -> Decryptor:
     if opened_key.key is None:
         raise AssertionError("a key of a request without a place in a token comes out of it")
     private_key = key_file.to_cryptography(opened_key.key)

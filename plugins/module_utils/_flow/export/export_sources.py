@@ -31,11 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export.expo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    eligibility,
-    signing_evidence,
-    usages,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
 

@@ -36,9 +36,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
 _LIMIT = 256 * 1024

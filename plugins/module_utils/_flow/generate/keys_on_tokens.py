@@ -46,7 +46,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open
     named,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import signing_proof, token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair

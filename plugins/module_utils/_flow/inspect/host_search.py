@@ -30,11 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    folder_certificates,
-    reading,
-    ssh,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates, reading, ssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
 
 #: Bytes of a certificate that is returned whole.

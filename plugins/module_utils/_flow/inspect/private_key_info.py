@@ -23,11 +23,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Place
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ArchiveRefusal,
-    KeyopsError,
-    KeyUnreadable,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal, KeyopsError, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import host_search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import KEY_FILE_LIMIT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader, is_encrypted

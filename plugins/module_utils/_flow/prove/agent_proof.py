@@ -16,8 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import proof_statement, release, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import proof_statement
 
 
 def run(task: HostTask) -> FlowResult:
@@ -44,7 +45,7 @@ def run(task: HostTask) -> FlowResult:
             opened=len(results) - failed,
             failed=failed,
         )
-        envelope = proof_statement.sign(proof, keys.signing_key)
+        envelope = proof.sign(keys.signing_key)
     signed = {"agent_id": keys.agent_id, "answer": answer, "proof": canonical.encode(envelope)}
     return FlowResult(True, results, relay=signed)
 
@@ -60,7 +61,7 @@ def _sign_failure(task: HostTask) -> FlowResult:
             if identity.key_id_of_private_key(signing_key) in signer_ids:
                 now = times.write_time(times.now())
                 proof = proof_statement.Proof(agent_id, now, task.relay["shares"], opened=0, failed=1)
-                signed[agent_id] = canonical.encode(proof_statement.sign(proof, signing_key))
+                signed[agent_id] = canonical.encode(proof.sign(signing_key))
     return FlowResult(bool(signed), [], relay=signed)
 
 

@@ -25,8 +25,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import lift_statement as lifts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head, check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 
 
 def run(task: HostTask) -> FlowResult:
@@ -37,16 +39,17 @@ def run(task: HostTask) -> FlowResult:
     """
     params, relay = task.params, task.relay
     key_id, freeze_id = params["key_id"], params["freeze_id"]
-    lifts.check_reason(params["reason"])
+    check_reason(params["reason"])
     contents = [canonical.decode(text) for text in relay["freezes"]]
     _require_expected_freezes(key_id, freeze_id, contents)  # 1
     records = _read_records(relay["records"], key_id)
     lifts_by_agent = {
         agent_id: [canonical.decode(text) for text in texts] for agent_id, texts in relay["lifts"].items()
     }
+    poll = lifts.make_poll(key_id, freeze_id, lifts_by_agent)
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
         mine = _find_agent(records, params["agent"], key_id_of_private_key(signing_key))  # 2
-        missing = [agent for agent in mine.values() if not lifts.has_lifted(key_id, agent, freeze_id, lifts_by_agent)]
+        missing = [agent for agent in mine.values() if not has_voted(agent, poll)]
         signed = {agent.agent_id: _sign(params, agent.agent_id, relay["head"], signing_key) for agent in missing}  # 3
     row = {
         **{"key_id": key_id, "freeze_id": freeze_id, "agent": params["agent"], "changed": bool(signed)},
@@ -96,10 +99,9 @@ def _sign(params: dict, agent_id: str, head: dict, signing_key: object) -> bytes
         agent_id=agent_id,
         reason=params["reason"],
         created=times.write_time(times.now()),
-        log_number=head["number"],
-        log_digest=head["digest"],
+        log_head=Head(**head),
     )
-    return lifts.sign(lift, signing_key)
+    return lift.sign(signing_key)
 
 
 def _freeze_row(entry: freeze.Freeze) -> dict:

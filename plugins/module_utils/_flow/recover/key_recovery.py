@@ -45,17 +45,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
     read_facts,
     read_mode,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.recover import (
-    opened_keys,
-    recovered_certificates,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.recover import opened_keys, recovered_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests, quorum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, open_requests
 
 
 @dataclass(frozen=True)
@@ -152,12 +149,12 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], keys: list[str]) ->
 
 def _open_all(
     state_dir: str, task: HostTask, missing: list[_Wanted], on_tokens: Any
-) -> tuple[dict[str, quorum.Opened], dict[str, KeyopsError]]:
+) -> tuple[dict[str, approved_keys.Opened], dict[str, KeyopsError]]:
     """By key ID, what was opened, and why the others were not."""
     key_ids = [item.key_id for item in missing]
     opened_request = opened_keys.load_open(state_dir, task.params["request_id"], key_ids)  # 2
     opened_keys.require_places(opened_request, [item.options for item in missing])
-    opened: dict[str, quorum.Opened] = {}
+    opened: dict[str, approved_keys.Opened] = {}
     refused: dict[str, KeyopsError] = {}
     for item in missing:
         try:
@@ -214,7 +211,7 @@ def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
         raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
 
 
-def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: dict, on_tokens: Any) -> quorum.Opened:
+def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: dict, on_tokens: Any) -> approved_keys.Opened:
     prove = None if item.path else functools.partial(on_tokens.prove, item.key_id, opened.request)
     recovered = opened_keys.open_key(item.key_id, opened, relay, prove)
     if not item.path and recovered.key is not None:
@@ -222,7 +219,7 @@ def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: dict, on_toke
     return recovered
 
 
-def _write(missing: list[_Wanted], opened: dict[str, quorum.Opened]) -> None:
+def _write(missing: list[_Wanted], opened: dict[str, approved_keys.Opened]) -> None:
     files = []
     for item in missing:
         options = item.options
@@ -237,7 +234,7 @@ def _write(missing: list[_Wanted], opened: dict[str, quorum.Opened]) -> None:
             raise KeyExists(f"{item.path} was written by another process meanwhile: run again")
 
 
-def _make_receipt(opened: quorum.Opened, head: dict) -> Receipt:
+def _make_receipt(opened: approved_keys.Opened, head: dict) -> Receipt:
     recorded = opened.record
     return Receipt(recorded.key_id, recorded.usage, recorded.sealed_key, head["number"], head["digest"])
 
@@ -262,7 +259,7 @@ def _close(state_dir: str, request_id: str, back: set[str], on_tokens: Any) -> N
 
 def _make_row(
     item: _Wanted,
-    opened: quorum.Opened | None,
+    opened: approved_keys.Opened | None,
     certificates: recovered_certificates.Certificates,
     refused: KeyopsError | None,
 ) -> dict:

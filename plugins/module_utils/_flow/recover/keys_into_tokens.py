@@ -48,9 +48,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_halves,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.quorum import Wrapped
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import Wrapped
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     card,
     key_pairs,

@@ -27,8 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests, quorum, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, open_requests, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -72,25 +72,25 @@ def open_key(
     key_id: str,
     opened: open_requests.OpenRequest,
     relay: dict,
-    prove: Callable[[quorum.Wrapped, record.Record], None] | None = None,
-) -> quorum.Opened:
+    prove: Callable[[approved_keys.Wrapped, record.Record], None] | None = None,
+) -> approved_keys.Opened:
     """One key of the request, opened with the shares of a quorum and proven to be the one that was asked for.
 
     Args:
         relay: ``{"keys": {key ID: {"records": [base64], "sealed": {digest: base64}, "approvals": {agent ID: [base64]},
             "frozen": str | None}}}``.
-        prove: of ``quorum.Case``, for a key that goes into a token.
+        prove: of ``approved_keys.Case``, for a key that goes into a token.
 
     Raises:
         FrozenRefused: the key is frozen.
-        QuorumNotReached, ShareMismatch, WrongKeyRecovered: as ``quorum.open_with_quorum``.
+        QuorumNotReached, ShareMismatch, WrongKeyRecovered: as ``approved_keys.open_with_quorum``.
     """
     relayed = relay["keys"][key_id]
     one_time_key = _read_one_time_key(opened)
     if relayed["frozen"]:
         raise FrozenRefused(f"key {key_id[:16]}... is frozen: {relayed['frozen']}")
-    return quorum.open_with_quorum(
-        quorum.Case(
+    return approved_keys.open_with_quorum(
+        approved_keys.Case(
             request_id=opened.request_id,
             request=opened.request,
             key_id=key_id,

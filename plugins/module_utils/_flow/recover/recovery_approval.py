@@ -35,10 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names, record, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 
 def run(task: HostTask) -> FlowResult:
@@ -72,7 +73,7 @@ def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
         results.append({**_make_row(key_id, keys, [], [error], False), **_describe_key([], request, key_id)})
     extra = {
         **{"request_id": params["request_id"], "key_owner": request.key_owner, "reason": request.reason},
-        **{"host": request.host, "requester": requests.requester_of(request)},
+        **{"host": request.host, "requester": requests.describe_requester(request.requester_certificate)},
         "unreleased": [str(error) for key_id, error in refused.items() if _is_own(task.relay["keys"], key_id, keys)],
     }
     results.sort(key=lambda row: str(row["key_id"]))
@@ -171,7 +172,9 @@ def _has_approved(relayed: dict, request_id: str, key_id: str, keys: release.Age
     for text in relayed["approvals"].get(keys.agent_id, [])[-1:]:
         try:
             envelope = canonical.decode(text)
-            approval = approvals.verify_own(envelope, keys.signing_key, request_id, key_id, keys.agent_id)
+            approval = approvals.Approval.verify(
+                envelope, keys.signing_key.public_key(), request_id=request_id, key_id=key_id, agent_id=keys.agent_id
+            )
         except (FormatError, RecoveryError):
             return False  # whatever that is, the next number is a sound one
         same = sorted(_list_released(share) for share in approval.shares) == wanted
@@ -194,12 +197,11 @@ def _sign(request_id: str, key_id: str, keys: release.AgentKeys, shares: list, h
         key_id=key_id,
         agent_id=keys.agent_id,
         created=times.write_time(times.now()),
-        log_number=head["number"],
-        log_digest=head["digest"],
+        log_head=Head(**head),
         shares=tuple(shares),
         allow_file=_allows_file(keys, shares),
     )
-    return approvals.sign(approval, keys.signing_key)  # 7
+    return approval.sign(keys.signing_key)  # 7
 
 
 def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: str) -> dict:

@@ -36,12 +36,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     check_signs,
     read_certificate,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -166,7 +166,7 @@ def _make(
         members["token_key"], members["token_key_hash"] = token.make(members["nonce"], wanted.expires)
     members["post_quantum_key"] = canonical.decode(layer_key["public"]) if layer_key else b""
     request = RecoveryRequest(**members)
-    request_id, envelope = requests.sign(request, signing_key)
+    request_id, envelope = request.make_id(), request.sign(signing_key)
     pkcs8 = one_time_key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )

@@ -23,11 +23,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyExists,
-    NotArchivedRefused,
-    OptionError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import lock_folder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import (
     predecessors,

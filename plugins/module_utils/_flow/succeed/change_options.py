@@ -12,12 +12,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.sha
     read_successor,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import (
-    NewGroup,
-    Successor,
-    make_new_group,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 
 def read(params: dict) -> tuple[Successor | NewGroup, dict[str, bytes]]:

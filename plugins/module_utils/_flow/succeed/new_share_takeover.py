@@ -32,23 +32,25 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.out
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
     handed_shares,
-    handover_statement,
     new_shares,
-    release,
     released_shares,
     successions,
-    takeover_statement,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.takeover_statement import TakenShare
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import takeover_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
+    HandedShare,
+    Handover,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import TakenShare
 
 #: By key ID and number, the revisions.
 Known = Mapping[str, Mapping[int, Record]]
@@ -141,7 +143,7 @@ def run(relay: dict, known: Known, keys: release.AgentKeys, processes: int) -> F
     [base64]}`` and what ``OutgoingShares.sign`` returns.
     """
     group_id, envelopes = relay["predecessor_id"], [canonical.decode(text) for text in relay["handovers"]]
-    handovers = [(envelope, handover_statement.read_handover(envelope)) for envelope in envelopes]
+    handovers = [(envelope, Handover.read_unverified(envelope)) for envelope in envelopes]
     new = handovers[0][1].successor
     if not isinstance(new, NewGroup):
         raise FormatError("the handover names no new group")

@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import handover_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 
 class OutgoingShares:

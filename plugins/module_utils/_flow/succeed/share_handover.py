@@ -15,11 +15,12 @@ import contextlib
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handed_shares, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import sign_handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import sign_handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 
 
 def run(task: HostTask) -> FlowResult:

@@ -30,19 +30,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
     handed_shares,
     new_shares,
-    release,
     released_shares,
-    revisions,
     successions,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.released_shares import Released
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 
 @dataclass(frozen=True)

@@ -24,17 +24,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares, successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
-    handed_shares,
-    handover_statement,
-    release,
-    revisions,
-    successions,
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
+    HandedShare,
+    Handover,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.takeover_statement import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
     TakenShare,
     sign_takeover,
 )
@@ -81,7 +79,7 @@ def _take(
 ) -> tuple[list[HandedShare], list[tuple[HandedShare, KeyopsError]]]:
     taken: list[HandedShare] = []
     problems: list[tuple[HandedShare, KeyopsError]] = []
-    handover = handover_statement.read_handover(envelope)
+    handover = Handover.read_unverified(envelope)
     if isinstance(handover.successor, NewGroup):
         return taken, problems
     for share in handover.shares:

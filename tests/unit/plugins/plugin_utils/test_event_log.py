@@ -18,9 +18,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_check, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_end import find_end
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import Head, append, read_head, verify
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.event_log import append, read_head, verify
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 

@@ -12,12 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.job_statistics import (
-    ARCHIVE,
-    LOG,
-    PROVISION,
-    Statistics,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.job_statistics import ARCHIVE, LOG, PROVISION, Statistics
 
 SECRET = "s3cret-in-every-corner"
 DIGEST = "9f" * 32

@@ -16,10 +16,7 @@ from hypothesis import strategies as st
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import (
-    parse_groups,
-    require_wrapping,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_wrapping
 
 #: Certificates that openssl makes during this run are valid then.
 NOW = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=1)

@@ -16,13 +16,14 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.action.fleet_audit import ActionModule
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import fleet_report
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 
-def _event(vault: MemoryVault) -> event_log.Head:
+def _event(vault: MemoryVault) -> Head:
     return event_log.append(vault, action="archive", outcome="success", actor="a", host="h")
 
 

@@ -15,7 +15,8 @@ import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format, event_log
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_enforcement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
@@ -45,7 +46,7 @@ def last_event(scene: story.Scene) -> tuple[str, str, str]:
     vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True, make=False)
     try:
         path = paths.event(event_log.read_head(vault).number)
-        event = event_format.parse(vault.read([path])[path])
+        event = event_statement.parse(vault.read([path])[path])
         return event.action, event.outcome, event.detail
     finally:
         vault.close()

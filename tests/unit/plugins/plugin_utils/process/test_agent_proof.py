@@ -13,7 +13,7 @@ import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, NotOnOwnMachine
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import proof_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import agent_findings, vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Moment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
@@ -36,7 +36,7 @@ def test_a_proof_is_signed_and_kept(scene):
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True) as vault:
         (envelope,) = vault.read([paths.proof(result["agent_id"], 1)]).values()
     certificate = story.openssl("x509", "-in", agent.folder / "signing.pem", "-outform", "DER")
-    proof = proof_statement.verify(envelope, certificate, result["agent_id"])
+    proof = Proof.verify(envelope, certificate, agent_id=result["agent_id"])
     assert (proof.shares, proof.opened, proof.failed) == (3, 2, 0)
 
 

@@ -38,9 +38,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongKeyRecovered,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement as approvals
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_seal, share_text
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
@@ -262,8 +264,8 @@ def test_a_swapped_one_time_key_changes_the_id(case: Case) -> None:
     )
 
     def swap(relay: dict) -> None:
-        request = requests.parse(requests.payload_of(canonical.decode(relay["envelope"])))
-        _id, envelope = requests.sign(replace(request, one_time_key=spki), mallory)
+        request = RecoveryRequest.read_unverified(canonical.decode(relay["envelope"]))
+        envelope = replace(request, one_time_key=spki).sign(mallory)
         relay["envelope"] = canonical.encode(envelope)
 
     with pytest.raises(RequestMismatch):
@@ -272,8 +274,8 @@ def test_a_swapped_one_time_key_changes_the_id(case: Case) -> None:
 
 def test_a_request_that_the_requester_did_not_sign(case: Case) -> None:
     def sign_otherwise(relay: dict) -> None:
-        request = requests.parse(requests.payload_of(canonical.decode(relay["envelope"])))
-        _id, envelope = requests.sign(request, ec.generate_private_key(ec.SECP256R1()))
+        request = RecoveryRequest.read_unverified(canonical.decode(relay["envelope"]))
+        envelope = request.sign(ec.generate_private_key(ec.SECP256R1()))
         relay["envelope"] = canonical.encode(envelope)
 
     with pytest.raises(SignatureInvalid):
@@ -318,8 +320,8 @@ def test_an_approval_that_another_agent_signed_does_not_count(case: Case) -> Non
     case.approve(0)
     agents = case.record().groups[0].agents
     genuine = case.read(paths.approval(case.request_id, case.key_id, agents[0].agent_id, 1))
-    payload = approvals.parse(canonical.decode(canonical.loads(genuine)["payload"]))
-    forged = approvals.sign(replace(payload, agent_id=agents[1].agent_id), agent_key(case.scene, 0, "signing"))
+    payload = Approval.parse(canonical.decode(canonical.loads(genuine)["payload"]))
+    forged = replace(payload, agent_id=agents[1].agent_id).sign(agent_key(case.scene, 0, "signing"))
     case.create({paths.approval(case.request_id, case.key_id, agents[1].agent_id, 1): forged})
     with pytest.raises(SignatureInvalid, match="agent-2"):
         case.recover()
@@ -329,18 +331,18 @@ def test_a_bad_share_is_named_and_another_agent_makes_up_for_it(case: Case) -> N
     """An agent releases a share that is not the one that was made."""
     case.approve(0)
     share = own_share(case, 1)
-    request = requests.parse(requests.payload_of(case.read(paths.request(case.request_id))))
+    request = RecoveryRequest.read_unverified(case.read(paths.request(case.request_id)))
     bad = replace(share, values=(share.values[0][:-1] + ("0" if share.values[0][-1] != "0" else "1"), share.values[1]))
     message = cms_seal.seal_to_public_key(share_text.dump(bad), request.one_time_key)
     agent = case.record().groups[0].agents[1]
     released = approvals.ReleasedShare("office", case.record().sealed_key, message)
     approval = approvals.Approval(
-        case.request_id, case.key_id, agent.agent_id, request.created, 0, "0" * 64, (released,)
+        case.request_id, case.key_id, agent.agent_id, request.created, Head(0, "0" * 64), (released,)
     )
     case.create(
         {
-            paths.approval(case.request_id, case.key_id, agent.agent_id, 1): approvals.sign(
-                approval, agent_key(case.scene, 1, "signing")
+            paths.approval(case.request_id, case.key_id, agent.agent_id, 1): approval.sign(
+                agent_key(case.scene, 1, "signing")
             )
         }
     )

@@ -41,6 +41,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import RecoveredData
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import requested_data
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
@@ -72,7 +74,7 @@ def _agent_id(agent: story.Agent) -> str:
     return key_id_of_certificate(story.openssl("x509", "-in", agent.folder / "encryption.pem", "-outform", "DER"))
 
 
-def last_event(case: Case) -> event_log.Event:
+def last_event(case: Case) -> Event:
     with open_vault({"backend": "sqlite", "path": str(case.scene.vault_path)}, False) as vault:
         return event_log.verify(vault).events[-1]
 
@@ -277,7 +279,7 @@ def test_another_summary_than_the_logs_is_told(case: Case) -> None:
     (case.folder / "files/new").write_bytes(b"forged evidence")
     (case.folder / "summary.json").unlink()
     summary = canonical.loads(
-        dsse.payload_of(kept[case.folder / "summary.json"], sealed_folder.PAYLOAD_TYPE),
+        dsse.payload_of(kept[case.folder / "summary.json"], RecoveredData.PAYLOAD_TYPE),
     )
     facts = {name: summary[name] for name in sealed_folder.Case.__dataclass_fields__}
     facts["requester_certificate"] = canonical.decode(facts["requester_certificate"])
@@ -567,7 +569,7 @@ def test_keys_at_hand_are_sealed_as_well(case: Case) -> None:
     assert summary["inputs"]["files"] == 4
     assert not case.worker.run("data_recovery", keys=[{"key": str(key)}], **options)["changed"]
     envelope = (case.folder / "summary.json").read_bytes()
-    assert canonical.loads(dsse.payload_of(envelope, sealed_folder.PAYLOAD_TYPE))["sources"][0]["decrypted"] == 1
+    assert canonical.loads(dsse.payload_of(envelope, RecoveredData.PAYLOAD_TYPE))["sources"][0]["decrypted"] == 1
 
 
 def test_the_report_is_none_of_the_other_files(case: Case) -> None:

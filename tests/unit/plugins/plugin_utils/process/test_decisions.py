@@ -27,14 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import Destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import (
-    destruction_certificate,
-    handover_completion,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import handover_completion
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import contract
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
@@ -332,7 +330,7 @@ def test_a_certificate_says_what_was_destroyed_and_where_copies_may_be(archive):
         envelope = (folder / "destroyed.json").read_bytes()
         envelopes.add(envelope)
         certificate = story.openssl("x509", "-in", folder / "office.pem", "-outform", "DER")
-        said = json.loads(public_keys.verify(envelope, destruction_certificate.PAYLOAD_TYPE, certificate))
+        said = json.loads(public_keys.verify(envelope, Destruction.PAYLOAD_TYPE, certificate))
         assert sorted(key["key_id"] for key in said["keys"]) == sorted(archive.key_ids)
         assert [each["action"] for each in said["copies"]] == ["merge"] and said["reason"] == "a test"
     assert len(envelopes) == 1, "a copy that was sent to somebody still fits"

@@ -25,7 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id as id_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import lift_statement as lifts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import key_archive_info
@@ -79,11 +81,11 @@ class Case:
         """Whoever may write anything puts a lift of this agent, signed with that one's key, into the vault."""
         agent_id = self.record().groups[0].agents[number].agent_id
         freeze_id = str(changed.pop("at", self.row()["freeze_id"]))
-        lift = lifts.Lift(self.key_id, freeze_id, agent_id, "a test", "2026-01-31T12:00:00Z", 0, "0" * 64)
+        lift = lifts.Lift(self.key_id, freeze_id, agent_id, "a test", "2026-01-31T12:00:00Z", Head(0, "0" * 64))
         key = story.read_private_key(str(self.scene.agents[signer].folder / "signing.key"), None, "key")
         with self.vault() as vault:
             path = paths.lift(self.key_id, self.row()["freeze_id"], agent_id, 1)
-            assert vault.create({path: lifts.sign(replace(lift, **changed), key)})
+            assert vault.create({path: replace(lift, **changed).sign(key)})
 
     def record(self, number: int = 1) -> record.Record:
         with self.vault() as vault:
@@ -253,10 +255,10 @@ def test_a_copy_of_a_revision_with_other_signers_is_lifted_with_it_or_not_at_all
     swapped = tuple(replace(agent, signing_certificate=certificate) for agent in group.agents[:1])
     case.add_revision(groups=(replace(group, threshold=1, agents=(*swapped, *group.agents[1:])),))
     agent_id = group.agents[0].agent_id
-    lift = lifts.Lift(case.key_id, case.row()["freeze_id"], agent_id, "x", "2026-01-31T12:00:00Z", 0, "0" * 64)
+    lift = lifts.Lift(case.key_id, case.row()["freeze_id"], agent_id, "x", "2026-01-31T12:00:00Z", Head(0, "0" * 64))
     key = story.read_private_key(str(forger.folder / "signing.key"), None, "key")
     with case.vault() as vault:
-        vault.create({paths.lift(case.key_id, lift.freeze_id, agent_id, 1): lifts.sign(lift, key)})
+        vault.create({paths.lift(case.key_id, lift.freeze_id, agent_id, 1): lift.sign(key)})
     assert case.holds() and case.row()["lifted_for"] == []
 
 
@@ -345,6 +347,6 @@ def test_the_format_is_strict(changed: dict) -> None:
         **{"format": "keyops-lift/1", "key_id": "a" * 64, "freeze_id": "b" * 64, "agent_id": "c" * 64},
         **{"reason": "x", "created": "2026-01-31T12:00:00Z", "log_head": {"number": 0, "digest": "0" * 64}},
     }
-    assert lifts.parse(canonical.dumps(sound)).reason == "x"
+    assert Lift.parse(canonical.dumps(sound)).reason == "x"
     with pytest.raises(FormatError):
-        lifts.parse(canonical.dumps({**sound, **changed}))
+        Lift.parse(canonical.dumps({**sound, **changed}))

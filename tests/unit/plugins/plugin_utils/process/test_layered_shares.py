@@ -22,13 +22,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PolicyRefused,
     RecoveryGroupError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approval_statement import PAYLOAD_TYPE as TYPE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     post_quantum_keys,
     post_quantum_layer_open,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import confirmed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
@@ -184,9 +183,7 @@ def test_a_released_share_has_a_layer_too(scene):
         agent.approve(scene.vault_path, request_id, "mail1")
     with read_vault(scene) as vault:
         envelopes = vault.read(vault.list("approvals/")).values()
-    released = [
-        share for envelope in envelopes for share in approval_statement.parse(dsse.payload_of(envelope, TYPE)).shares
-    ]
+    released = [share for envelope in envelopes for share in Approval.read_unverified(envelope).shares]
     assert len(released) == 2 and all(post_quantum_layer_open.is_layer(share.message) for share in released)
     replies = []
 

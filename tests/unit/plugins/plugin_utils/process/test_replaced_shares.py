@@ -13,9 +13,7 @@ import story
 from changing_office import Office, prove, recover, states
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    freezes,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import contract
 
 

@@ -15,14 +15,10 @@ from changing_office import Office, prove
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
-    decisions,
-    records,
-    stored_shares,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils import decisions, records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.new_revisions import make_agent
 
 
@@ -71,7 +67,7 @@ def make_decision(office, targets):
     certificate = story.openssl("x509", "-in", office.scene.folder / "office.pem", "-outform", "DER")
     made = decision_statement.make("protect", targets, "a test", expires, certificate)
     key = read_private_key(str(office.scene.folder / "office.key"), None, "x")
-    decision_id, envelope = decision_statement.sign(made, key)
+    decision_id, envelope = made.make_id(), made.sign(key)
     with office.open() as vault:
         decisions.create(vault, decision_id, envelope, targets)
     return decision_id

@@ -15,13 +15,13 @@ from resharing_office import Office
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.outgoing_shares import OutgoingShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import new_shares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import new_shares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
     HandedShare,
     sign_handover,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import make_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handovers, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.new_revisions import make_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_format
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import task_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
@@ -28,6 +28,6 @@ def test_no_control_characters_of_hosts_in_events(tmp_path: Path) -> None:
             raise FileError(f"{_EVIL}: it cannot be read")
         names = ["events/000000000001", "events/000000000002"]
         contents = vault.read(names)
-    first, second = (event_format.parse(contents[name]) for name in names)
+    first, second = (event_statement.parse(contents[name]) for name in names)
     assert first.keys == (("ab" * 32, f"pkcs12 {_PLAIN}"),) and first.detail == f"key owner {_PLAIN}"
     assert second.detail == f"FileError: {_PLAIN}: it cannot be read"

@@ -35,12 +35,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import TokenKey, WrappedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
 
@@ -273,8 +274,8 @@ def _changing_approvals(owner: TokenOwner, change: Callable) -> Callable:
             agent_id = identity.key_id_of_public_key(certificate.public_key())
             envelope = canonical.decode(envelopes[agent_id][-1])
             payload = canonical.loads(envelope)["payload"]
-            approval = approvals.parse(canonical.decode(payload))
-            envelopes[agent_id] = [canonical.encode(approvals.sign(change(approval), key))]
+            approval = Approval.parse(canonical.decode(payload))
+            envelopes[agent_id] = [canonical.encode(change(approval).sign(key))]
         return relay
 
     return on_relay

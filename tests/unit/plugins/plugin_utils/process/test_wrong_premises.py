@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils import (
     decisions,
     destroyed_archives,
@@ -203,8 +202,8 @@ def test_the_requester_has_no_vote_where_the_quorum_is_counted(firm):
     signing = {"signing_key": str(own / "signing.key"), "signing_certificate": (own / "signing.pem").read_text()}
     asked = firm.controller.run("decision_request", purpose="destroy", key_owner="owner", reason="a test", **signing)
     decision_id, agent_id = asked["decision_id"], firm.people["anna"].prove(firm.path)["agent_id"]
-    vote = decision_statement.approve(
-        decision_id, "destroy", agent_id, read_private_key(signing["signing_key"], None, "")
+    vote = DecisionApproval(decision_id, "destroy", agent_id, "2026-01-31T12:00:00Z").sign(
+        read_private_key(signing["signing_key"], None, "")
     )
     with open_vault({"path": str(firm.path)}) as vault:
         decisions.add_approval(vault, decision_id, agent_id, vote)

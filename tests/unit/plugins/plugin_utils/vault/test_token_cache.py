@@ -13,11 +13,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _memory_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.token_cache import (
-    keep,
-    recall,
-    take_shared_token,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.token_cache import keep, recall, take_shared_token
 
 
 @pytest.fixture

@@ -9,29 +9,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    RecordedAgent,
-    RecordedGroup,
-    check_digest,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import MAXIMUM_AGENTS
-
-_CERTIFICATES = ("encryption_certificate", "signing_certificate", "wrapping_certificate")
-_GROUP = {"name": str, "threshold": int, "prover_id": str, "prover_layer": str, "agents": list}
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Digest, Label
 
 
 @dataclass(frozen=True)
 class Successor:
     """Who takes an agent's place; DER certificates, the last one empty where there is none."""
 
-    name: str
+    name: Label
     encryption_certificate: bytes = field(repr=False)
     signing_certificate: bytes = field(repr=False)
     wrapping_certificate: bytes = field(default=b"", repr=False)
@@ -59,10 +48,10 @@ class NewGroup:
         prover_layer: DER of its ML-KEM certificate, if it has one: others release their shares to it.
     """
 
-    name: str
+    name: Label
     threshold: int
     agents: tuple[Successor, ...]
-    prover_id: str
+    prover_id: Digest
     prover_layer: bytes = field(default=b"", repr=False)
 
     @cached_property
@@ -83,56 +72,7 @@ class NewGroup:
         return all(agent.name in own and own[agent.name].is_agent(agent) for agent in group.agents)
 
 
-def make_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
-    """The new group of the options, in one order, whoever has written them."""
-    agents = (
-        Successor(agent.name, agent.encryption_certificate, agent.signing_certificate, agent.wrapping_certificate)
-        for agent in sorted(group.agents, key=lambda agent: agent.name)
-    )
-    return NewGroup(group.name, group.threshold, tuple(agents), prover_id, prover_layer)
-
-
 def make_group_id(name: str, threshold: int, agent_ids: Iterable[str]) -> str:
     """The ID of a group: people compare it, and statements about the group are found by it."""
     value = {"name": name, "threshold": threshold, "agents": sorted(agent_ids)}
     return canonical.hash_bytes(canonical.dumps(value))
-
-
-def dump(successor: Successor | NewGroup) -> dict[str, Any]:
-    """The JSON value."""
-    if isinstance(successor, Successor):
-        certificates = {name: canonical.encode(getattr(successor, name)) for name in _CERTIFICATES}
-        return {"name": successor.name, **certificates}
-    return {
-        **{"name": successor.name, "threshold": successor.threshold, "prover_id": successor.prover_id},
-        **{"prover_layer": canonical.encode(successor.prover_layer), "agents": list(map(dump, successor.agents))},
-    }
-
-
-def parse(value: Any) -> Successor:
-    """The successor of a JSON value.
-
-    Raises:
-        FormatError: it is none.
-    """
-    canonical.check_fields(value, {"name": str, **dict.fromkeys(_CERTIFICATES, str)}, "successor")
-    check_name(value["name"], "the successor's name")
-    return Successor(value["name"], **{name: canonical.decode(value[name]) for name in _CERTIFICATES})
-
-
-def parse_group(value: Any) -> NewGroup:
-    """The new group of a JSON value.
-
-    Raises:
-        FormatError: it is none.
-    """
-    canonical.check_fields(value, _GROUP, "new group")
-    check_name(value["name"], "the group's name")
-    agents = tuple(parse(item) for item in value["agents"])
-    ids = {agent.agent_id for agent in agents}
-    if not 1 <= value["threshold"] <= len(ids) == len(agents) <= MAXIMUM_AGENTS:
-        raise FormatError("new group: the threshold does not fit the agents, or one of them is named twice")
-    if check_digest(value["prover_id"]) not in ids:
-        raise FormatError("new group: who is to prove the shares is none of its agents")
-    prover_layer = canonical.decode(value["prover_layer"])
-    return NewGroup(value["name"], value["threshold"], agents, value["prover_id"], prover_layer)

@@ -10,6 +10,7 @@ is worth nothing elsewhere: it says what the key is, and a replay says the same 
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -18,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PossessionNotProven,
     note_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -26,15 +28,21 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-PAYLOAD_TYPE = "application/vnd.keyops.signing-key.v1+json"
-_VERSION = "keyops-signing-proof/1"
+
+@dataclass(frozen=True)
+class SigningProof(Statement):
+    """Signed by the key itself."""
+
+    FORMAT = "signing-proof"
+    PAYLOAD_TYPE = "application/vnd.keyops.signing-key.v1+json"
+
+    key_id: str
 
 
 def prove(private_key: Any, key_id: str) -> bytes | None:
     """The signed statement, or None for a key that cannot sign statements (see dsse)."""
-    payload = canonical.dumps({"format": _VERSION, "key_id": key_id})
     try:
-        return dsse.sign(payload, PAYLOAD_TYPE, private_key)
+        return SigningProof(key_id).sign(private_key)
     except OptionError:
         return None
 
@@ -50,8 +58,7 @@ def verify(proof: bytes, public_key: bytes, key_id: str) -> None:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent has another key ID")
     try:
         loaded = serialization.load_der_public_key(public_key)
-        payload = dsse.verify_with_key(proof, PAYLOAD_TYPE, loaded)
-        stated_id = canonical.load_object(payload, _VERSION, {"key_id": str})["key_id"]
+        stated_id = SigningProof.verify(proof, loaded).key_id
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise PossessionNotProven(f"key {key_id}: the host did not prove that it holds this signing key") from error
     if stated_id != key_id:

@@ -33,13 +33,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    share_text,
-    shares_combine,
-    shares_split,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine, shares_split
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 
 
 def make(old: Mapping[str, Share], own: Share, new: NewGroup, keys: release.AgentKeys) -> list[Share]:

@@ -34,13 +34,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approval_statement as approvals
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, open_key, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Tally, count_votes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 #: An agent whose approval counts, its share, and the session key that it released, if the key is from a token.
 _Voice = tuple[RecordedAgent, Share, bytes]
@@ -124,8 +124,9 @@ def open_with_quorum(case: Case) -> Opened:
             problems.append(ShareMismatch(f"record {record.number} names another key owner than the request"))
             continue
         for group in record.groups:
-            shares = _choose_shares(case, record, group, problems)
-            if len(shares) < group.threshold:
+            tally = _count_approvals(case, record, group, problems)
+            shares = list(tally.votes.values())
+            if not tally.has_quorum:
                 missing.append(_explain_missing(record, group, shares))
                 continue
             try:
@@ -135,41 +136,27 @@ def open_with_quorum(case: Case) -> Opened:
     raise _choose_failure(case, problems, missing)
 
 
-def _choose_shares(case: Case, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> list[_Voice]:
-    voices: dict[str, _Voice] = {}
-    requester = key_id_of_certificate(case.request.requester_certificate)
-    for agent in group.agents:
-        signer = key_id_of_certificate(agent.signing_certificate)
-        # One person, one voice: a record that names one signing key twice, or the requester's, does not get two.
-        if signer in voices or requester in (signer, agent.agent_id):
-            continue
-        voice = _find_newest_voice(case, record, group, agent, problems)
-        if voice is not None:
-            voices[signer] = voice
-    return list(voices.values())
+def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
+    """An approval is a vote only with a share that the record names."""
 
+    def report(agent: RecordedAgent, error: KeyopsError) -> None:
+        problems.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
 
-def _find_newest_voice(
-    case: Case, record: Record, group: RecordedGroup, agent: RecordedAgent, problems: list[KeyopsError]
-) -> _Voice | None:
-    for envelope in reversed(case.approvals.get(agent.agent_id, [])):
+    def accept(agent: RecordedAgent, approval: approvals.Approval) -> _Voice | None:
         failed: list[KeyopsError] = []
-        try:
-            approval = approvals.verify(
-                envelope, agent.signing_certificate, case.request_id, case.key_id, agent.agent_id
-            )
-        except (RecoveryError, FormatError) as error:
-            problems.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
-            continue
         for layered in approval.shares:
             try:
                 released = _take_inner(layered, case.inner)
                 if (released.group, released.sealed_key) == (group.name, record.sealed_key):
                     return agent, _open_released(case, record, group, agent, approval, released), released.wrapped_key
             except (RecoveryError, FormatError) as error:  # another one may fit: a group has new shares since
-                failed.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
-        problems += failed
-    return None
+                failed.append(error)
+        for failure in failed:
+            report(agent, failure)
+        return None
+
+    poll = approvals.make_poll(case.request_id, case.request, case.key_id, case.approvals)
+    return count_votes(group, poll, accept=accept, report=report)
 
 
 def _open_released(

@@ -17,9 +17,8 @@ genuine one.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import lru_cache
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
@@ -28,14 +27,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import handover_statement, takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import takeover_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import (
     NewGroup,
     Successor,
     make_group_id,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
 
 #: The ID of a successor or of a new group, and that of an agent who has said something about it.
 Pair = tuple[str, str]
@@ -179,11 +180,8 @@ def _merge_proven(
     envelopes: tuple[bytes, ...], group_id: str, prover_id: str, signing_certificate: bytes
 ) -> Mapping[Place, frozenset[str]]:
     proven: dict[Place, frozenset[str]] = {}
-    for envelope in envelopes:
-        with contextlib.suppress(RecoveryError, FormatError):  # not the prover's word, or about something else
-            takeover = takeover_statement.verify_takeover(envelope, signing_certificate, prover_id, group_id)
-            for share in takeover.shares:
-                proven[share.place] = proven.get(share.place, frozenset()) | {share.share_digests}
+    for share in takeover_statement.list_verified_shares(envelopes, signing_certificate, prover_id, group_id):
+        proven[share.place] = proven.get(share.place, frozenset()) | {share.share_digests}
     return proven
 
 
@@ -210,7 +208,7 @@ def find_successor(
 def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
     """Who follows whom by a handover, if this certificate signed it; else None."""
     try:
-        handover = handover_statement.verify_handover(envelope, signing_certificate)
+        handover = Handover.verify(envelope, signing_certificate)
     except (RecoveryError, FormatError):
         return None
     return Word(handover.agent_id, handover.successor, handover.recipient_id)
@@ -218,12 +216,16 @@ def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
 
 def _have_agreed(group: RecordedGroup, word: Word, recipient: RecordedAgent, statements: Statements) -> bool:
     """Whether m agents, the recipient among them, have named this successor of the lost agent or of the group."""
-    wanted = replace(word, recipient_id=recipient.agent_id)
-    signers = {key_id_of_certificate(recipient.signing_certificate)}
-    for agent in group.agents:
-        said = statements.get((word.successor.agent_id, agent.agent_id), ())
-        if agent.agent_id != word.agent_id and any(
-            read_word(envelope, agent.signing_certificate) == wanted for envelope in said
-        ):
-            signers.add(key_id_of_certificate(agent.signing_certificate))
-    return len(signers) >= group.threshold
+    purpose = {"agent_id": word.agent_id, "successor": word.successor, "recipient_id": recipient.agent_id}
+    said = {agent.agent_id: statements.get((word.successor.agent_id, agent.agent_id), ()) for agent in group.agents}
+    poll = Poll(Handover, purpose, excluded={word.agent_id}, envelopes=said)  # whoever has a lost key has no vote
+    return count_votes(group, poll, granted=[recipient]).has_quorum
+
+
+def make_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
+    """The new group of the options, in one order, whoever has written them."""
+    agents = (
+        Successor(agent.name, agent.encryption_certificate, agent.signing_certificate, agent.wrapping_certificate)
+        for agent in sorted(group.agents, key=lambda agent: agent.name)
+    )
+    return NewGroup(group.name, group.threshold, tuple(agents), prover_id, prover_layer)

@@ -18,20 +18,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
-    handed_shares,
-    handover_statement,
-    release,
-    successions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.handover_statement import HandedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares, successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
+    HandedShare,
+    Handover,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 #: By place the shares there: ID of who released it, the signed statement, the sealed share.
 Released = Mapping[tuple[str, int, str], Sequence[tuple[str, bytes, HandedShare]]]
@@ -49,7 +45,7 @@ def read(relayed: Mapping[str, Sequence[str]], left_id: str, successor: Successo
         for text in texts:
             envelope = canonical.decode(text)
             with contextlib.suppress(FormatError):  # whatever that is, it releases nothing
-                handover = handover_statement.read_handover(envelope)
+                handover = Handover.read_unverified(envelope)
                 if (handover.agent_id, handover.successor, handover.recipient_id) == (left_id, successor, own_id):
                     for share in handover.shares:
                         released.setdefault(share.place, []).append((agent_id, envelope, share))

@@ -1,0 +1,202 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The codec of all signed statements: canonical JSON in a DSSE envelope (docs/formats.md, "Signed statements").
+
+A statement type is a frozen dataclass, and its annotations are its schema: ``bytes`` is base64, ``tuple[X, ...]`` is a
+list, a dataclass is an object, and ``Annotated`` adds a validator or a ``Codec``. Every member is required, and no
+other is accepted.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, fields, is_dataclass
+from typing import Annotated, Any, ClassVar, NamedTuple, TypeVar, get_args, get_origin, get_type_hints
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    ApprovalMismatch,
+    FormatError,
+    RecoveryError,
+    UnknownVersion,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
+
+_Parsed = TypeVar("_Parsed", bound="Document")
+_Self = TypeVar("_Self", bound="Statement")
+
+
+def check_reason(reason: str) -> None:
+    """Raise FormatError, naming the option, unless the reason is one line that is safe to display."""
+    check_name(reason, "reason", longest=500)
+
+
+Digest = Annotated[str, check_digest]
+DigestOrEmpty = Annotated[str, lambda text: text and check_digest(text)]
+Nonce = Annotated[str, lambda text: check_digest(text, 32)]
+Time = Annotated[str, times.parse]
+Label = Annotated[str, lambda text: check_name(text, "a name")]
+Reason = Annotated[str, check_reason]
+
+
+def since(version: int, default: object) -> Any:
+    """Declare a member that earlier versions of a format do not have."""
+    return field(default=default, repr=not isinstance(default, bytes), metadata={"since": version})
+
+
+@dataclass(frozen=True)
+class Head:
+    """The last event of a log: its number and the digest of its bytes; 0 and zeros for an empty log."""
+
+    number: int
+    digest: Digest
+
+
+class Document:
+    """A JSON object whose member ``format`` is ``keyops-<FORMAT>/<version>``, for versions from 1 to ``LATEST``."""
+
+    FORMAT: ClassVar[str]
+    LATEST: ClassVar[int] = 1
+
+    def choose_version(self) -> int:
+        """The version to write."""
+        return self.LATEST
+
+    def validate(self, version: int) -> None:
+        """Raise FormatError if parsed members contradict each other or the version."""
+
+    def dump(self) -> bytes:
+        """The canonical bytes."""
+        version = self.choose_version()
+        members = make_codec(type(self), version).dump(self)
+        return canonical.dumps({"format": f"keyops-{self.FORMAT}/{version}", **members})
+
+    def make_id(self) -> str:
+        """The digest of the canonical bytes."""
+        return canonical.hash_bytes(self.dump())
+
+    @classmethod
+    def parse(cls: type[_Parsed], data: bytes) -> _Parsed:
+        """Parse canonical bytes; raises UnknownVersion or another FormatError."""
+        value = canonical.loads(data)
+        known = [f"keyops-{cls.FORMAT}/{version + 1}" for version in range(cls.LATEST)]
+        if not isinstance(value, dict):
+            raise FormatError(f"{known[0]}: not an object")
+        if (named := value.pop("format", None)) not in known:
+            raise UnknownVersion(f"{' or '.join(known)} was expected, the object says {str(named)[:40]!r}")
+        version = known.index(named) + 1
+        document = make_codec(cls, version).load(value)
+        document.validate(version)
+        return document
+
+
+class Statement(Document):
+    """A signed document. The signature covers the payload type, so no statement passes for one of another type."""
+
+    PAYLOAD_TYPE: ClassVar[str]
+
+    def sign(self, signing_key: Any) -> bytes:
+        """The envelope, signed by a cryptography private key object."""
+        return dsse.sign(self.dump(), self.PAYLOAD_TYPE, signing_key)
+
+    def require(self, expected: Mapping[str, object]) -> None:
+        """Raise ApprovalMismatch unless these members have these values."""
+        for name, wanted in expected.items():
+            if (value := getattr(self, name)) != wanted:
+                what = name.removesuffix("_id")
+                raise ApprovalMismatch(f"the {self.FORMAT} was given for the {what} {value}, not for {wanted}")
+
+    @classmethod
+    def verify(cls: type[_Self], envelope: bytes, signer: Any, **expected: object) -> _Self:
+        """The statement that a DER certificate, or a public key object, has signed with the expected members.
+
+        Raises:
+            SignatureInvalid, ApprovalMismatch, FormatError
+        """
+        verify = public_keys.verify if isinstance(signer, bytes) else dsse.verify_with_key
+        statement = cls.parse(verify(envelope, cls.PAYLOAD_TYPE, signer))
+        statement.require(expected)
+        return statement
+
+    @classmethod
+    def list_verified(cls: type[_Self], envelopes: Iterable[bytes], signer: Any, **expected: object) -> Iterator[_Self]:
+        """Those that ``verify`` accepts. Many can write to a vault, so an invalid object must not hide a valid one."""
+        for envelope in envelopes:
+            with contextlib.suppress(FormatError, RecoveryError):
+                yield cls.verify(envelope, signer, **expected)
+
+    @classmethod
+    def read_unverified(cls: type[_Self], envelope: bytes) -> _Self:
+        """The content alone, to find the signer or to report progress; raises FormatError."""
+        return cls.parse(dsse.payload_of(envelope, cls.PAYLOAD_TYPE))
+
+    @classmethod
+    def list_unverified(cls: type[_Self], envelopes: Iterable[bytes]) -> Iterator[_Self]:
+        """Those that ``read_unverified`` accepts."""
+        for envelope in envelopes:
+            with contextlib.suppress(FormatError):
+                yield cls.read_unverified(envelope)
+
+
+class Codec(NamedTuple):
+    """Converts one kind of value. ``load`` gets a JSON value of ``json_type``, and may raise FormatError."""
+
+    json_type: type
+    load: Callable[[Any], Any]
+    dump: Callable[[Any], Any]
+
+
+def _make_codec(hint: Any, version: int) -> Codec:
+    if get_origin(hint) is Annotated:
+        plain, rule = get_args(hint)
+        return rule if isinstance(rule, Codec) else _make_validating_codec(plain, rule)
+    if get_origin(hint) is tuple:
+        return _make_list_codec(_make_codec(get_args(hint)[0], version))
+    if is_dataclass(hint):
+        return _make_object_codec(hint, version)
+    return Codec(str, canonical.decode, canonical.encode) if hint is bytes else Codec(hint, _keep, _keep)
+
+
+#: The codec of an annotation in one version of a format.
+make_codec: Callable[[Any, int], Codec] = functools.cache(_make_codec)
+
+
+def _keep(value: Any) -> Any:
+    return value
+
+
+def _make_validating_codec(json_type: type, validate: Callable[[Any], object]) -> Codec:
+    def load(value: Any) -> Any:
+        validate(value)
+        return value
+
+    return Codec(json_type, load, _keep)
+
+
+def _make_list_codec(item: Codec) -> Codec:
+    def load(values: list) -> tuple:
+        if any(value.__class__ is not item.json_type for value in values):
+            raise FormatError("an item of a list has the wrong type")
+        return tuple(map(item.load, values))
+
+    return Codec(list, load, lambda values: list(map(item.dump, values)))
+
+
+def _make_object_codec(kind: Any, version: int) -> Codec:
+    hints = get_type_hints(kind, include_extras=True)
+    stored = [each for each in fields(kind) if each.metadata.get("stored", True)]
+    names = [each.name for each in stored if each.metadata.get("since", 1) <= version]
+    members = {name: _make_codec(hints[name], version) for name in names}
+    json_types = {name: codec.json_type for name, codec in members.items()}
+
+    def load(value: Any) -> Any:
+        canonical.check_fields(value, json_types, kind.__name__)
+        return kind(**{name: codec.load(value[name]) for name, codec in members.items()})
+
+    return Codec(dict, load, lambda value: {name: codec.dump(getattr(value, name)) for name, codec in members.items()})

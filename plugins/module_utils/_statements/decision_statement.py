@@ -1,0 +1,164 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a quorum of a key's agents decides about its archive, other than to give it back (docs/formats.md).
+
+Invariants: a decision has one purpose and names its targets by the digests of their pages, and its ID is its own
+digest. So whoever approves the ID approves exactly these targets, for this purpose. An approval names the ID, the
+purpose and the agent: it counts for no other.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    RequestExpired,
+    RequestMismatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
+    Digest,
+    Document,
+    Label,
+    Nonce,
+    Reason,
+    Statement,
+    Time,
+    check_reason,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
+
+PURPOSES = ("destroy", "lift_hold", "protect")
+#: Keys in one page, and digests: it fits any vault.
+_KEYS, _DIGESTS = 1000, 5000
+
+
+@dataclass(frozen=True)
+class Target:
+    """A key that the decision is about, as it was then.
+
+    Attributes:
+        sealed_keys: digests, sorted: what is destroyed. A key that was archived anew is another target. With
+            ``protect``, those of its shares that were there with the post-quantum layer; and those of former agents
+            without it, whose places others have taken.
+        holds: how many there were. One more is not lifted by this decision.
+    """
+
+    key_id: Digest
+    key_owner: Label
+    sealed_keys: tuple[Digest, ...]
+    holds: int
+
+
+@dataclass(frozen=True)
+class _Page(Document):
+    FORMAT = "targets"
+
+    targets: tuple[Target, ...]
+
+
+@dataclass(frozen=True)
+class Decision(Statement):
+    """Signed by the requester."""
+
+    FORMAT = "decision"
+    PAYLOAD_TYPE = "application/vnd.keyops.decision.v1+json"
+
+    purpose: str
+    nonce: Nonce
+    keys: int
+    pages: tuple[Digest, ...]
+    reason: Reason
+    created: Time
+    expires: Time
+    requester_certificate: bytes = field(repr=False)
+
+    def validate(self, version: int) -> None:
+        if self.purpose not in PURPOSES:
+            raise FormatError("decision: its purpose is not known")
+        if times.parse(self.created) >= times.parse(self.expires):
+            raise FormatError("decision: it expires before it was created")
+
+
+@dataclass(frozen=True)
+class DecisionApproval(Statement):
+    """Signed by an agent."""
+
+    FORMAT = "decision-approval"
+    PAYLOAD_TYPE = "application/vnd.keyops.decision-approval.v1+json"
+
+    decision_id: str
+    purpose: str
+    agent_id: str
+    created: str
+
+
+def make_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
+    """Whether a decision is approved. The requester has no vote."""
+    purpose = {"decision_id": decision_id, "purpose": decision.purpose}
+    requester = key_id_of_certificate(decision.requester_certificate)
+    return Poll(DecisionApproval, purpose, excluded={requester}, envelopes=approvals)
+
+
+def write_pages(targets: Sequence[Target]) -> list[bytes]:
+    """The pages of these targets, sorted by key ID."""
+    return [_Page(tuple(page)).dump() for page in _split(sorted(targets, key=lambda target: target.key_id))]
+
+
+def _split(targets: Iterable[Target]) -> Iterator[list[Target]]:
+    page: list[Target] = []
+    digests = 0
+    for target in targets:
+        digests += len(target.sealed_keys)
+        if len(page) == _KEYS or (page and digests > _DIGESTS):
+            yield page
+            page, digests = [], len(target.sealed_keys)
+        page.append(target)
+    if page:
+        yield page
+
+
+def read_page(data: bytes, digest: str) -> list[Target]:
+    """The targets of a page with this digest.
+
+    Raises:
+        RequestMismatch: it has another one.
+        FormatError: it is no page.
+    """
+    if canonical.hash_bytes(data) != digest:
+        raise RequestMismatch(f"the vault's page {digest} of the decision was changed")
+    return list(_Page.parse(data).targets)
+
+
+def make(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
+    """A new decision."""
+    check_reason(reason)
+    pages = tuple(canonical.hash_bytes(page) for page in write_pages(targets))
+    created = times.write_time(times.now())
+    return Decision(purpose, os.urandom(16).hex(), len(targets), pages, reason, created, expires, certificate)
+
+
+def verify(envelope: bytes, decision_id: str) -> Decision:
+    """The decision with this ID, which its requester signed.
+
+    Raises:
+        RequestMismatch: it has another ID.
+        SignatureInvalid: its requester did not sign it.
+        FormatError: it is none.
+    """
+    payload = dsse.payload_of(envelope, Decision.PAYLOAD_TYPE)
+    if canonical.hash_bytes(payload) != decision_id:
+        raise RequestMismatch(f"the vault's decision is another one than {decision_id}: ask the requester for the ID")
+    return Decision.verify(envelope, Decision.parse(payload).requester_certificate)
+
+
+def require_open(decision: Decision) -> None:
+    """Raise RequestExpired when the decision's time is over."""
+    if times.now() >= times.parse(decision.expires):
+        raise RequestExpired(f"the decision expired at {decision.expires}: make a new one")

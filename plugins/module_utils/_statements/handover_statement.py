@@ -1,0 +1,134 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Handing shares over: the word of who leaves (docs/formats.md). That of who takes the shares: takeover_statement.py.
+
+Invariants: a handover says who follows whom, with all certificates of the successor. It is signed by the leaving agent,
+or, when that agent is lost or a whole group is replaced, by others of the group; successions.py knows when that counts.
+Each signature is verified with the certificate that the record names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Annotated, Any, Union
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import MOST_AGENTS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
+    Codec,
+    Digest,
+    DigestOrEmpty,
+    Statement,
+    Time,
+    make_codec,
+    since,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+
+#: Bytes of the shares in one statement: it fits any vault, in base64 twice.
+_LARGEST = 300_000
+_SUCCESSOR = Codec(
+    dict,
+    load=lambda value: make_codec(NewGroup if "agents" in value else Successor, 1).load(value),
+    dump=lambda successor: make_codec(type(successor), 1).dump(successor),
+)
+
+
+@dataclass(frozen=True)
+class HandedShare:
+    """A share for somebody.
+
+    Attributes:
+        key_id, record, group: whose share it is: the revision's number, and the name of the group.
+        message: the share text, sealed to its receiver.
+        message_digest: of what is inside, where the message has a post-quantum layer; empty where it has none.
+    """
+
+    key_id: Digest
+    record: int
+    group: str
+    message: bytes = field(repr=False)
+    message_digest: DigestOrEmpty = since(2, "")
+
+    @property
+    def digest(self) -> str:
+        """By which a record names the share."""
+        return self.message_digest or canonical.hash_bytes(self.message)
+
+    @property
+    def place(self) -> tuple[str, int, str]:
+        """What it is a share of."""
+        return self.key_id, self.record, self.group
+
+
+@dataclass(frozen=True)
+class Handover(Statement):
+    """Version 2 has shares with the post-quantum layer; version 3 is to a new group, with or without it.
+
+    Attributes:
+        agent_id: whose place the successor takes; of a new group its own ID.
+        recipient_id: of the agent who gets these shares to work out others, or to prove them; empty: they are for the
+            successor, or for an agent of the new group.
+    """
+
+    FORMAT = "handover"
+    LATEST = 3
+    PAYLOAD_TYPE = "application/vnd.keyops.handover.v1+json"
+
+    agent_id: Digest
+    successor: Annotated[Union[Successor, NewGroup], _SUCCESSOR]
+    recipient_id: DigestOrEmpty
+    created: Time
+    shares: tuple[HandedShare, ...]
+    #: For writing: a statement without shares has the version of those that follow it.
+    is_layered: bool = field(default=False, compare=False, metadata={"stored": False})
+
+    def choose_version(self) -> int:
+        if isinstance(self.successor, NewGroup):
+            return 3
+        return 2 if self.is_layered or any(share.message_digest for share in self.shares) else 1
+
+    def validate(self, version: int) -> None:
+        if version == 2 and not all(share.message_digest for share in self.shares):
+            raise FormatError("handover: a share lacks its digest")
+        if isinstance(self.successor, NewGroup) != (version == 3):
+            raise FormatError("handover: version 3, and no other, names a new group")
+        if isinstance(new := self.successor, NewGroup):
+            ids = {agent.agent_id for agent in new.agents}
+            if not 1 <= new.threshold <= len(ids) == len(new.agents) <= MOST_AGENTS:
+                raise FormatError("new group: the threshold does not fit the agents, or one of them is named twice")
+            if new.prover_id not in ids:
+                raise FormatError("new group: who is to prove the shares is none of its agents")
+            if self.agent_id != new.agent_id:
+                raise FormatError("handover: the group ID is not that of the new group")
+
+
+def sign_handover(
+    agent_id: str,
+    successor: Successor | NewGroup,
+    shares: Sequence[HandedShare],
+    signing_key: Any,
+    recipient_id: str = "",
+) -> list[bytes]:
+    """Envelopes, signed by an agent's cryptography key object: the first without a share, then what they take."""
+    is_layered = any(share.message_digest for share in shares)
+    empty = Handover(agent_id, successor, recipient_id, times.write_time(times.now()), (), is_layered)
+    parts = [[], *_split(shares)] if shares else []
+    return [replace(empty, shares=tuple(part)).sign(signing_key) for part in parts]
+
+
+def _split(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
+    part: list[HandedShare] = []
+    size = 0
+    for share in shares:
+        if part and size + len(share.message) > _LARGEST:
+            yield part
+            part, size = [], 0
+        part.append(share)
+        size += len(share.message) + 400
+    if part:
+        yield part

@@ -1,0 +1,131 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The quorum rule of recovery, unfreezing, decisions and changes of agents. ``count_votes`` is its only implementation.
+
+1. Signature: a vote is a statement that verifies with the signing certificate that the *record* has for the agent.
+2. Purpose: it is of the right type and names what is being decided.
+3. Exclusion: the excluded have no vote, whichever of their two keys is named.
+4. One signing key has one vote, however often a group lists it.
+5. Threshold: the group's, as the record has it.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
+
+_read_signer = functools.lru_cache(maxsize=1024)(key_id_of_certificate)  # every record has the same few agents
+
+
+@dataclass(frozen=True)
+class Poll:
+    """One question to the agents, and their unverified answers.
+
+    Attributes:
+        kind: the type of statement that is a vote.
+        purpose: the members that a vote must have. ``agent_id`` is the voter's, unless it is given here.
+        excluded: IDs of encryption or signing keys whose holders have no vote.
+        envelopes: by agent ID, oldest first.
+    """
+
+    kind: type[Statement]
+    purpose: Mapping[str, object]
+    excluded: Collection[str]
+    envelopes: Mapping[str, Sequence[bytes]] = field(repr=False)
+
+
+@dataclass(frozen=True)
+class Tally:
+    """The outcome of a poll in one group.
+
+    Attributes:
+        votes: by agent, in the group's order, what ``accept`` returned.
+        awaited: those who may vote and have not.
+        missing: how many more votes the quorum needs.
+    """
+
+    votes: Mapping[RecordedAgent, Any] = field(repr=False)
+    awaited: tuple[RecordedAgent, ...]
+    missing: int
+
+    @property
+    def has_quorum(self) -> bool:
+        """Whether the group has agreed."""
+        return not self.missing
+
+
+def count_votes(
+    group: RecordedGroup,
+    poll: Poll,
+    granted: Collection[RecordedAgent] = (),
+    accept: Callable[[RecordedAgent, Any], Any] = lambda _agent, statement: statement,
+    report: Callable[[RecordedAgent, KeyopsError], None] = lambda _agent, _error: None,
+) -> Tally:
+    """Apply the rules above.
+
+    Args:
+        granted: agents who need no envelope, such as the author of a proposal that the caller has verified.
+        accept: a further condition on a valid vote; None rejects it.
+        report: gets the reason for each envelope that breaks rule 1 or 2.
+    """
+
+    def find_vote(agent: RecordedAgent) -> Any:
+        for envelope in reversed(poll.envelopes.get(agent.agent_id, ())):
+            try:
+                statement = _verify(poll.kind, envelope, agent.signing_certificate)  # 1
+                statement.require({"agent_id": agent.agent_id, **poll.purpose})  # 2
+            except (FormatError, RecoveryError) as error:
+                report(agent, error)
+                continue
+            if (vote := accept(agent, statement)) is not None:
+                return vote
+        return None
+
+    votes: dict[str, tuple[RecordedAgent, Any]] = {}
+    awaited = []
+    for agent in group.agents:
+        signer = _read_signer(agent.signing_certificate)
+        if signer in poll.excluded or agent.agent_id in poll.excluded:  # 3
+            continue
+        if signer in votes:  # 4
+            continue
+        if (vote := agent in granted or find_vote(agent)) is None:
+            awaited.append(agent)
+        else:
+            votes[signer] = agent, vote
+    return Tally(dict(votes.values()), tuple(awaited), max(group.threshold - len(votes), 0))  # 5
+
+
+def has_voted(agent: RecordedAgent, poll: Poll) -> bool:
+    """Whether this agent has cast a vote that counts."""
+    return bool(count_votes(RecordedGroup("", 1, "", (agent,)), poll).votes)
+
+
+def could_agree(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool:
+    """Whether the votes of these agents would be a quorum."""
+    return count_votes(group, Poll(Statement, {}, (), {}), granted=agents).has_quorum
+
+
+def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
+    outcome = _verify_once(kind, envelope, certificate)
+    if isinstance(outcome, Statement):
+        return outcome
+    error_class, message = outcome
+    raise error_class(message)
+
+
+@functools.lru_cache(maxsize=1024)  # one envelope, valid or not, may be about thousands of keys
+def _verify_once(kind: Any, envelope: bytes, certificate: bytes) -> Statement | tuple[type[KeyopsError], str]:
+    try:
+        return kind.verify(envelope, certificate)
+    except (FormatError, RecoveryError) as error:
+        return type(error), str(error)

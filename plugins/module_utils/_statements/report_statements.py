@@ -1,0 +1,87 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Signed reports of completed work (docs/formats.md): a certificate of destruction, and a summary of recovered data."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
+    Digest,
+    DigestOrEmpty,
+    Head,
+    Statement,
+    Time,
+    since,
+)
+
+
+@dataclass(frozen=True)
+class Destruction(Statement):
+    """Signed by whoever carried the decision out."""
+
+    FORMAT = "destruction"
+    LATEST = 2
+    PAYLOAD_TYPE = "application/vnd.keyops.destruction.v1+json"
+
+    decision_id: Digest
+    reason: str
+    created: Time
+    log_head: Head
+    keys: list
+    copies: list
+    not_covered: str
+    remaining: tuple[dict, ...] = since(2, ())
+    note: str = since(2, "")
+
+
+@dataclass(frozen=True)
+class UsedKey:
+    """A key that decrypted data, and the agents who released it."""
+
+    key_id: Digest
+    record: int
+    group: str
+    agents: list
+    agent_ids: list
+
+
+@dataclass(frozen=True)
+class MissingKey:
+    """A requested key that was not recovered."""
+
+    key_id: Digest
+    reason: str
+    detail: str
+
+
+@dataclass(frozen=True)
+class ChecksumList:
+    """A file in the format of sha256sum."""
+
+    files: int
+    sha256: Digest
+
+
+@dataclass(frozen=True)
+class RecoveredData(Statement):
+    """Signed by the requester."""
+
+    FORMAT = "recovered-data"
+    PAYLOAD_TYPE = "application/vnd.keyops.recovered-data.v1+json"
+
+    request_id: DigestOrEmpty
+    key_owner: str
+    host: str
+    reason: str
+    created: Time
+    keys: tuple[UsedKey, ...]
+    missing: tuple[MissingKey, ...]
+    sources: list
+    failures: list
+    failed: int
+    outputs: ChecksumList
+    inputs: ChecksumList
+    requester_certificate: bytes = field(repr=False)
