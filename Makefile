@@ -46,8 +46,18 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 $$tests
 
 .PHONY: soak
-soak: setup without-linux released-demos hashicorp molecule-fleet-hashicorp ## Repeat many times what make test samples: kills, faults, damaged files (as root; KEYOPS_SOAK=100: longer)
-	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) $(warm) pytest -n 2 --dist loadfile $$(grep -lr '^import soak' tests/integration tests/unit)
+soak: ## Repeat kills, faults and fuzzing many times, without the preloader (as root; KEYOPS_SOAK=100: ten times more)
+	@$(MAKE) setup vault-servers
+	@$(at_once) -o vault-servers warm= -j 2 repetitions hashicorp molecule-fleet-hashicorp released-demos without-linux
+
+.PHONY: repetitions
+repetitions: setup
+	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) tests/tools/stage repetitions \
+		pytest -n 3 --dist loadfile --no-loadscope-reorder $$(grep -lr '^import soak' tests/integration tests/unit | sort)
+
+.PHONY: coverage
+coverage: newest-environment ## Report the branch coverage of plugins/ by the unit tests; the pages are in .build/coverage/
+	@$(newest) $(warm) pytest -q -n 2 --cov --cov-report=term --cov-report=html tests/unit
 
 # Tests of what only Linux has: Outlook files, EFS images and ACLs on hosts, and the memory that workers share.
 linux_only := keys_at_hand_are_sealed or work_did_not_make or service_still_reads or test_token_cache or all_hosts_is_asked_once

@@ -45,28 +45,28 @@
         request_id: "{{ keyops_request_id }}"
         expected_owner: "{{ keyops_expected_owner }}"
         agent: "{{ keyops_agent }}"
-        encryption_key: "{{ keyops_own_encryption_key }}"
-        encryption_key_passphrase: "{{ omit if keyops_own_encryption_key is match(keyops_on_card) else keyops_in_file }}"
-        encryption_key_pin: "{{ keyops_in_card if keyops_own_encryption_key is match(keyops_wants_pin) else omit }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
-        wrapping_key: "{{ keyops_wrapping or omit }}"
-        wrapping_key_passphrase: "{{ keyops_in_file if keyops_wrapping and keyops_wrapping is not match(keyops_on_card) else omit }}"
-        wrapping_key_pin: "{{ keyops_in_card if keyops_wrapping is match(keyops_wants_pin) else omit }}"
-        post_quantum_key: "{{ keyops_own_post_quantum_key | default(omit, true) }}"
-        post_quantum_key_passphrase: "{{ keyops_in_file }}"
+        encryption_key: "{{ __keyops_own_encryption_key }}"
+        encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+        encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        wrapping_key: "{{ __keyops_wrapping or omit }}"
+        wrapping_key_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+        wrapping_key_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
+        post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
+        post_quantum_key_passphrase: "{{ __keyops_in_file }}"
         allow_file: "{{ keyops_agent_allow_file | default(false) }}"
       check_mode: true
-      register: keyops_looked_at
+      register: __keyops_looked_at
       changed_when: false
       when: not (keyops_approve_without_asking | default(false) | bool)  # it is there for the question alone
 
     - name: Ask whether to approve
       ansible.builtin.pause:
         prompt: |
-          The request is sound. It asks for {{ keyops_looked_at.results | length }} key(s):
-          {% for row in keyops_looked_at.results %}
+          The request is sound. It asks for {{ __keyops_looked_at.results | length }} key(s):
+          {% for row in __keyops_looked_at.results %}
             {{ row.key_id }} ({{ row.usages | join(', ') if row.groups else 'NOT among those you can release' }})
           {% for from in row.places %}
               archived from {{ from.host }}:{{ from.place | truncate(300) }}
@@ -75,18 +75,18 @@
               goes to {{ row.target | truncate(300) }}
           {% endif %}
           {% endfor %}
-            of owner:  {{ keyops_looked_at.key_owner }}
-            to host:   {{ keyops_looked_at.host }}
-            because:   {{ keyops_looked_at.reason }}
-            asked by:  {{ keyops_looked_at.requester.subject | truncate(300) }}
-                       (key ID {{ keyops_looked_at.requester.key_id }})
+            of owner:  {{ __keyops_looked_at.key_owner }}
+            to host:   {{ __keyops_looked_at.host }}
+            because:   {{ __keyops_looked_at.reason }}
+            asked by:  {{ __keyops_looked_at.requester.subject | truncate(300) }}
+                       (key ID {{ __keyops_looked_at.requester.key_id }})
           Type the first 8 characters of the request ID to release your shares, anything else to refuse
-      register: keyops_answer
+      register: __keyops_answer
       when: not (keyops_approve_without_asking | default(false) | bool)
 
     - name: See that the agent agreed
       ansible.builtin.assert:
-        that: keyops_answer.user_input | default('') | trim | lower == keyops_looked_at.request_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.request_id[:8]
         fail_msg: >-
           Nothing was released: the first 8 characters of the request ID were not typed. Run it in a terminal, and type
           them when you agree.
@@ -95,29 +95,29 @@
 
     - name: Release the shares
       keyops.lifecycle.recovery_approval: *approval
-      register: keyops_approval
+      register: __keyops_approval
 
     - name: Say what was approved
       ansible.builtin.debug:
         msg: >-
           {{ keyops_agent }} {{ 'would approve' if ansible_check_mode else 'approved' }}
-          {{ keyops_approval.results | rejectattr('groups', 'equalto', []) | length }} key(s) of {{ keyops_approval.key_owner }}
-          for {{ keyops_approval.host }}: {{ keyops_approval.reason }}{{ '. Send back ' ~ keyops_answer_file if keyops_answer_file else '' }}
+          {{ __keyops_approval.results | rejectattr('groups', 'equalto', []) | length }} key(s) of {{ __keyops_approval.key_owner }}
+          for {{ __keyops_approval.host }}: {{ __keyops_approval.reason }}{{ '. Send back ' ~ __keyops_answer_file if __keyops_answer_file else '' }}
       vars:
-        keyops_answer_file: >-
+        __keyops_answer_file: >-
           {{ keyops_request_file | regex_replace('[.]request$', '.approval') if keyops_request_file is defined and not ansible_check_mode else '' }}
 
     - name: Summarize
       ansible.builtin.import_tasks: tasks/summary.yml
       vars:
-        keyops_summarized: [approve]
+        __keyops_summarized: [approve]
 
     - name: Fail if one of this agent's shares was not released
       ansible.builtin.fail:
         msg: >-
-          {{ keyops_approval.unreleased[:10] | join('; ') }}. The approvals of the other keys are valid. Correct this and run
+          {{ __keyops_approval.unreleased[:10] | join('; ') }}. The approvals of the other keys are valid. Correct this and run
           again, or tell the requester to ask another agent.
-      when: keyops_approval.unreleased | length > 0
+      when: __keyops_approval.unreleased | length > 0
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -35,40 +35,40 @@
         vault: "{{ keyops_vault }}"
         decision_id: "{{ keyops_decision_id }}"
         agent: "{{ keyops_agent }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
-        post_quantum_key: "{{ keyops_own_post_quantum_key | default(omit, true) }}"
-        post_quantum_key_passphrase: "{{ keyops_in_file }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
+        post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: keyops_looked_at
+      register: __keyops_looked_at
       changed_when: false
 
     - name: Ask whether to approve
       ansible.builtin.pause:
         prompt: |
           {{ {'destroy': 'DESTROY for ever', 'lift_hold': 'LIFT all holds on', 'protect': 'DESTROY shares without a post-quantum layer in'}[
-             keyops_looked_at.purpose] }} the archive of
-          {{ keyops_looked_at.key_count }} key(s):
-          {% for owner in keyops_looked_at.key_owners[:50] %}
+             __keyops_looked_at.purpose] }} the archive of
+          {{ __keyops_looked_at.key_count }} key(s):
+          {% for owner in __keyops_looked_at.key_owners[:50] %}
             {{ owner.key_count }} of {{ owner.key_owner | truncate(200) }}
           {% endfor %}
-          {% for agent in keyops_looked_at.former_agents[:50] %}
+          {% for agent in __keyops_looked_at.former_agents[:50] %}
             {{ agent.key_count }} with old shares of {{ agent.name | truncate(200) }}, in whose place others are now
           {% endfor %}
-          because:   {{ keyops_looked_at.reason }}
-          {% for hold in keyops_looked_at.holds[:50] %}
+          because:   {{ __keyops_looked_at.reason }}
+          {% for hold in __keyops_looked_at.holds[:50] %}
           held:      {{ hold.key_count }} key(s), {{ hold.reason }}
           {% endfor %}
-          asked by:  {{ keyops_looked_at.requester.subject | truncate(300) }}
-                     (key ID {{ keyops_looked_at.requester.key_id }})
+          asked by:  {{ __keyops_looked_at.requester.subject | truncate(300) }}
+                     (key ID {{ __keyops_looked_at.requester.key_id }})
           Type the first 8 characters of the decision ID to approve, anything else to refuse
-      register: keyops_answer
+      register: __keyops_answer
       when: not (keyops_approve_without_asking | default(false) | bool)
 
     - name: See that the agent agreed
       ansible.builtin.assert:
-        that: keyops_answer.user_input | default('') | trim | lower == keyops_looked_at.decision_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.decision_id[:8]
         fail_msg: >-
           Nothing was approved: the first 8 characters of the decision ID were not typed. Run it in a terminal, and type them when
           you agree.
@@ -81,8 +81,8 @@
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ keyops_looked_at.purpose }}, for {{ keyops_looked_at.key_count }} key(s) of
-          {{ keyops_looked_at.key_owners | map(attribute='key_owner') | join(', ') | truncate(300) }}.
+          {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ __keyops_looked_at.purpose }}, for {{ __keyops_looked_at.key_count }} key(s) of
+          {{ __keyops_looked_at.key_owners | map(attribute='key_owner') | join(', ') | truncate(300) }}.
           If this vault is a copy, give it to the next agent, or back to the administrator for the playbook merge.
 
     - name: Warn of mistakes in the inventory

@@ -8,7 +8,7 @@
   connection: local
   gather_facts: false
   vars:
-    keyops_prepared: >-
+    __keyops_prepared: >-
       {{ groups['all'] | map('extract', hostvars) | selectattr('keyops_keys', 'defined')
          | selectattr('keyops_recovery_groups', 'defined') | length > 0 }}
   tasks:
@@ -16,11 +16,11 @@
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
         hosts: "{{ groups['all'] }}"
-      when: not (keyops_prepared | bool)
+      when: not (__keyops_prepared | bool)
 
     - name: Fail when no host has keys and recovery groups
       ansible.builtin.assert:
-        that: keyops_prepared | bool
+        that: __keyops_prepared | bool
         fail_msg: >-
           No host has keyops_keys and keyops_recovery_groups. Define them beside the inventory (group_vars, host_vars).
         quiet: true
@@ -42,4 +42,4 @@
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml
           vars:
-            keyops_summarized: [archive]
+            __keyops_summarized: [archive]

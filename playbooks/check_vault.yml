@@ -9,7 +9,7 @@
   hosts: all:localhost
   gather_facts: false
   vars:
-    keyops_known_vaults: >-
+    __keyops_known_vaults: >-
       {{ [keyops_vault] if keyops_vault is defined
          else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined')
               | map(attribute='keyops_vault') | unique }}
@@ -22,15 +22,15 @@
 
     - name: Look for a key that no vault has
       keyops.lifecycle.key_archive_info:
-        vault: "{{ keyops_known_vaults | first }}"
+        vault: "{{ __keyops_known_vaults | first }}"
         keys:
           - key_id: "{{ '0' * 64 }}"
       run_once: true
-      when: keyops_known_vaults | length > 0
+      when: __keyops_known_vaults | length > 0
 
     - name: Say what was checked
       ansible.builtin.debug:
-        msg: "{{ 'The vault can be read with this credential.' if keyops_known_vaults else 'No host has keyops_vault, so nothing was checked.' }}"
+        msg: "{{ 'The vault can be read with this credential.' if __keyops_known_vaults else 'No host has keyops_vault, so nothing was checked.' }}"
       run_once: true
 
     - name: Warn of mistakes in the inventory

@@ -13,9 +13,8 @@
   connection: local
   gather_facts: false
   vars:
-    keyops_recovery_groups: >-
-      {{ groups['all'] | map('extract', hostvars) | selectattr('keyops_recovery_groups', 'defined')
-      | map(attribute='keyops_recovery_groups') | flatten(levels=1) | unique }}
+    keyops_recovery_groups: "{{ __keyops_groups_of_hosts }}"
+  vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -41,27 +40,27 @@
         group: "{{ keyops_group | default(omit) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-      register: keyops_completed
+      register: __keyops_completed
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ keyops_completed.summary }}"
-      when: keyops_completed.summary | length > 0
+        msg: "{{ __keyops_completed.summary }}"
+      when: __keyops_completed.summary | length > 0
 
     - name: Say what it means
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_count ~ ' record(s) ' ~ ('would have ' if ansible_check_mode else 'have ') ~ keyops_new
+          {{ __keyops_count ~ ' record(s) ' ~ ('would have ' if ansible_check_mode else 'have ') ~ __keyops_new
              ~ '. This takes nothing back: old shares and an old copy of the vault still open what they '
-             ~ 'opened before.' if keyops_count | int > 0
-             else 'Nothing was completed.' if keyops_completed.results
-             else 'There was nothing left to do: all records have ' ~ keyops_new ~ '.'
-          }}{{ ' Rotate the keys of ' ~ keyops_owners | join(', ') ~ ' to protect new data.' if keyops_owners else ''
-          }}{{ ' The group ID is ' ~ keyops_completed.group_id ~ '.' if keyops_group is defined else '' }}
+             ~ 'opened before.' if __keyops_count | int > 0
+             else 'Nothing was completed.' if __keyops_completed.results
+             else 'There was nothing left to do: all records have ' ~ __keyops_new ~ '.'
+          }}{{ ' Rotate the keys of ' ~ __keyops_owners | join(', ') ~ ' to protect new data.' if __keyops_owners else ''
+          }}{{ ' The group ID is ' ~ __keyops_completed.group_id ~ '.' if keyops_group is defined else '' }}
       vars:
-        keyops_count: "{{ keyops_completed.results | selectattr('state', 'equalto', 'completed') | length }}"
-        keyops_new: "{{ 'the new agents of ' ~ keyops_group if keyops_group is defined else 'the successor in the place of ' ~ keyops_agent }}"
-        keyops_owners: "{{ keyops_completed.results | selectattr('changed') | map(attribute='key_owner') | unique | sort }}"
+        __keyops_count: "{{ __keyops_completed.results | selectattr('state', 'equalto', 'completed') | length }}"
+        __keyops_new: "{{ 'the new agents of ' ~ keyops_group if keyops_group is defined else 'the successor in the place of ' ~ keyops_agent }}"
+        __keyops_owners: "{{ __keyops_completed.results | selectattr('changed') | map(attribute='key_owner') | unique | sort }}"
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

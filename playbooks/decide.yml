@@ -11,8 +11,8 @@
   connection: local
   gather_facts: false
   vars:
-    __keyops_done: "{{ keyops_destruction.results | selectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
-    __keyops_left: "{{ keyops_destruction.results | rejectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
+    __keyops_done: "{{ __keyops_destruction.results | selectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
+    __keyops_left: "{{ __keyops_destruction.results | rejectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
   vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
@@ -48,14 +48,14 @@
         signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit) }}"
         signing_certificate: >-
           {{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_decision_certificate | expanduser] | path_join) }}
-      register: keyops_decision
+      register: __keyops_decision
       when: keyops_decision_id is not defined
 
     - name: Say what to tell the agents
       ansible.builtin.debug:
         msg: >-
-          Decision ID: {{ keyops_decision.decision_id | default('(none in check mode)', true) }}, about {{ keyops_decision.key_count }} key(s) of
-          {{ keyops_decision.key_owners | join(', ') }}. Give it to the agents by telephone, ticket or in a meeting; each runs the
+          Decision ID: {{ __keyops_decision.decision_id | default('(none in check mode)', true) }}, about {{ __keyops_decision.key_count }} key(s) of
+          {{ __keyops_decision.key_owners | join(', ') }}. Give it to the agents by telephone, ticket or in a meeting; each runs the
           playbook approve_decision.
       when: keyops_decision_id is not defined
 
@@ -69,7 +69,7 @@
         certificate: "{{ keyops_destruction_certificate | default(omit) }}"
         signing_key: "{{ keyops_decision_key | default(omit) }}"
         signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit) }}"
-      register: keyops_destruction
+      register: __keyops_destruction
       when: keyops_decision_id is defined and keyops_purpose in ['destroy', 'protect']
 
     - name: Lift the holds
@@ -82,14 +82,14 @@
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ [keyops_decision, keyops_destruction, __keyops_released] | map(attribute='summary', default=[]) | flatten }}"
+        msg: "{{ [__keyops_decision, __keyops_destruction, __keyops_released] | map(attribute='summary', default=[]) | flatten }}"
 
     - name: Count the keys
       ansible.builtin.debug:
         msg: >-
-          {{ __keyops_done | length }} of {{ keyops_destruction.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }}
+          {{ __keyops_done | length }} of {{ __keyops_destruction.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }}
           {{ 'protected' if keyops_purpose == 'protect' else 'destroyed' }}.
-      when: keyops_destruction is not skipped
+      when: __keyops_destruction is not skipped
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -111,6 +111,6 @@
           expired: ask for a new decision
           not protected: if nobody is awaited, run protect and ask for a new decision, or rotate these keys (docs/agents.md)
       when:
-        - keyops_destruction is not skipped
+        - __keyops_destruction is not skipped
         - __keyops_left | length > 0
         - keyops_purpose == 'destroy' or __keyops_awaited | length > 0 or __keyops_done | length == 0

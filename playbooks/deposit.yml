@@ -53,14 +53,14 @@
         receipt: "{{ keyops_deposit_receipt }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         certificate: "{{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_deposit_receipt_certificate | expanduser] | path_join) }}"
-      register: keyops_received
+      register: __keyops_received
       when: keyops_deposit_receipt is defined
 
     - name: Say what the agency does not have yet
       ansible.builtin.debug:
         msg: >-
-          The agency has the deposit of {{ keyops_received.deposited }}, with {{ keyops_received.key_count }} key(s). Archived or changed since:
-          {{ keyops_received.results | map(attribute='key_owner') | unique | sort | join(', ') or 'none' }}.
+          The agency has the deposit of {{ __keyops_received.deposited }}, with {{ __keyops_received.key_count }} key(s). Archived or changed since:
+          {{ __keyops_received.results | map(attribute='key_owner') | unique | sort | join(', ') or 'none' }}.
       when: keyops_deposit_receipt is defined
 
     - name: Warn of mistakes in the inventory
@@ -76,5 +76,5 @@
           (docs/agents.md), then write a new deposit and store its receipt.
       vars:
         __keyops_unusable: >-
-          {{ (keyops_received if keyops_deposit_receipt is defined else __keyops_written).results | selectattr('state', 'eq', 'unusable') }}
+          {{ (__keyops_received if keyops_deposit_receipt is defined else __keyops_written).results | selectattr('state', 'eq', 'unusable') }}
       when: __keyops_unusable | length > 0

@@ -18,13 +18,13 @@
   hosts: "{{ keyops_host | default('localhost') }}"
   gather_facts: false
   vars:
-    keyops_drill_key: "{{ keyops_drill_folder | default('/var/lib/keyops-drill') }}/drill.key"
+    __keyops_drill_key: "{{ keyops_drill_folder | default('/var/lib/keyops-drill') }}/drill.key"
     keyops_key_owner: "drill-{{ inventory_hostname }}"
     keyops_reason: a drill with a test key
-    keyops_request_places: ["{{ keyops_drill_key }}"]
-    keyops_drill: "{{ keyops_before.results[0] }}"
-    keyops_drill_requests: >-
-      {{ keyops_before.open_requests | selectattr('key_ids', 'contains', keyops_drill.key_id) | map(attribute='request_id') | list }}
+    keyops_request_places: ["{{ __keyops_drill_key }}"]
+    __keyops_drill: "{{ __keyops_before.results[0] }}"
+    __keyops_drill_requests: >-
+      {{ __keyops_before.open_requests | selectattr('key_ids', 'contains', __keyops_drill.key_id) | map(attribute='request_id') | list }}
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -43,29 +43,29 @@
     - name: Look how far the drill is
       keyops.lifecycle.lost_key_info: &look
         vault: "{{ keyops_vault }}"
-        places: ["{{ keyops_drill_key }}"]
+        places: ["{{ __keyops_drill_key }}"]
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: keyops_before
+      register: __keyops_before
 
     - name: Lose a test key
-      when: keyops_drill.state != 'lost'
+      when: __keyops_drill.state != 'lost'
       block:
         - name: Make the folder
           ansible.builtin.file:
-            path: "{{ keyops_drill_key | dirname }}"
+            path: "{{ __keyops_drill_key | dirname }}"
             state: directory
             mode: "0700"
 
         - name: Generate the key
           keyops.lifecycle.private_key:
             vault: "{{ keyops_vault }}"
-            keys: [{key: "{{ keyops_drill_key }}", usage: key_agreement, algorithm: ec-p256}]
+            keys: [{key: "{{ __keyops_drill_key }}", usage: key_agreement, algorithm: ec-p256}]
             state_dir: "{{ keyops_state_dir | default(omit) }}"
 
         - name: Archive it
           keyops.lifecycle.key_archive:
             vault: "{{ keyops_vault }}"
-            keys: [{key: "{{ keyops_drill_key }}"}]
+            keys: [{key: "{{ __keyops_drill_key }}"}]
             key_owner: "{{ keyops_key_owner }}"
             recovery_groups: "{{ keyops_recovery_groups }}"
             minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
@@ -73,7 +73,7 @@
 
         - name: Lose it
           ansible.builtin.file:
-            path: "{{ keyops_drill_key }}"
+            path: "{{ __keyops_drill_key }}"
             state: absent
 
     - name: Ask for it
@@ -81,52 +81,52 @@
         name: keyops.lifecycle.recovery
         tasks_from: request.yml
       # In check mode nothing was archived that could be asked for.
-      when: keyops_drill_requests | length == 0 if keyops_drill.state == 'lost' else not ansible_check_mode
+      when: __keyops_drill_requests | length == 0 if __keyops_drill.state == 'lost' else not ansible_check_mode
 
     - name: Put it back
-      when: keyops_drill.state == 'lost' and keyops_drill_requests | length > 0
+      when: __keyops_drill.state == 'lost' and __keyops_drill_requests | length > 0
       block:
         - name: Recover the test key
           keyops.lifecycle.key_recovery:
             vault: "{{ keyops_vault }}"
-            request_id: "{{ keyops_drill_requests | last }}"
-            keys: [{key_id: "{{ keyops_drill.key_id }}", key: "{{ keyops_drill_key }}"}]
+            request_id: "{{ __keyops_drill_requests | last }}"
+            keys: [{key_id: "{{ __keyops_drill.key_id }}", key: "{{ __keyops_drill_key }}"}]
             agent_files: "{{ keyops_agent_files | default(omit) }}"
             state_dir: "{{ keyops_state_dir | default(omit) }}"
-          register: keyops_recovery
+          register: __keyops_recovery
 
         - name: Look at it
           keyops.lifecycle.lost_key_info: *look
-          register: keyops_after
+          register: __keyops_after
 
         - name: See that it is whole
           ansible.builtin.assert:
-            that: keyops_after.results[0].state == 'sound'
-            fail_msg: "The test key did not come back whole: {{ keyops_drill_key }} is {{ keyops_after.results[0].state }}."
+            that: __keyops_after.results[0].state == 'sound'
+            fail_msg: "The test key did not come back whole: {{ __keyops_drill_key }} is {{ __keyops_after.results[0].state }}."
             quiet: true
           when: not ansible_check_mode
 
         - name: Remove it
           keyops.lifecycle.private_key:
             vault: "{{ keyops_vault }}"
-            keys: [{key: "{{ keyops_drill_key }}", usage: key_agreement, state: absent}]
+            keys: [{key: "{{ __keyops_drill_key }}", usage: key_agreement, state: absent}]
             state_dir: "{{ keyops_state_dir | default(omit) }}"
 
         - name: Say how it went
           when: not ansible_check_mode
           ansible.builtin.debug:
             msg: >-
-              The drill has succeeded: a key that was lost {{ keyops_drill.last_archived }} came back whole
-              {{ '%Y-%m-%dT%H:%M:%SZ' | strftime(utc=true) }}, within {{ keyops_minutes }} minute(s).
+              The drill has succeeded: a key that was lost {{ __keyops_drill.last_archived }} came back whole
+              {{ '%Y-%m-%dT%H:%M:%SZ' | strftime(utc=true) }}, within {{ __keyops_minutes }} minute(s).
           vars:
-            keyops_minutes: >-
-              {{ ((now(utc=true) - (keyops_drill.last_archived[:19] | to_datetime('%Y-%m-%dT%H:%M:%S'))).total_seconds() / 60)
+            __keyops_minutes: >-
+              {{ ((now(utc=true) - (__keyops_drill.last_archived[:19] | to_datetime('%Y-%m-%dT%H:%M:%S'))).total_seconds() / 60)
                  | round(0, 'ceil') | int }}
 
     - name: Summarize
       ansible.builtin.import_tasks: tasks/summary.yml
       vars:
-        keyops_summarized: [request, recover]
+        __keyops_summarized: [request, recover]
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -25,10 +25,10 @@
 
     # So that whoever enrols again, for a new certificate, does not get other keys.
     - name: Use the card of an earlier enrolment
-      ansible.builtin.include_vars: "{{ keyops_noted_keys }}"
-      when: keyops_agent_encryption_key is undefined and keyops_noted_keys is file
+      ansible.builtin.include_vars: "{{ __keyops_noted_keys }}"
+      when: keyops_agent_encryption_key is undefined and __keyops_noted_keys is file
       vars:
-        keyops_noted_keys: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}/places.yml"
+        __keyops_noted_keys: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}/places.yml"
 
     - name: Enrol
       ansible.builtin.include_role:
@@ -45,8 +45,8 @@
       ansible.builtin.debug:
         msg: >-
           Hand {{ keyops_agent_dir }}/agent.yml to the fleet's administrators. It is public, but they compare it with you by
-          another way: your agent ID is {{ keyops_enrolled_id }}. Keep the rest of the folder, and your passphrase, to yourself.
+          another way: your agent ID is {{ __keyops_enrolled_id }}. Keep the rest of the folder, and your passphrase, to yourself.
       when: not (ansible_check_mode and keyops_agent_certified is changed)
       vars:
-        keyops_enrolled_id: >-
+        __keyops_enrolled_id: >-
           {{ (lookup('ansible.builtin.file', keyops_agent_dir ~ '/agent.yml') | from_yaml).encryption_certificate | keyops.lifecycle.key_id }}

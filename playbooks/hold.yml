@@ -31,17 +31,17 @@
         keys: "{{ keyops_decision_keys | default(omit) }}"
         key_owner: "{{ omit if keyops_decision_keys is defined else keyops_key_owner }}"
         reason: "{{ keyops_reason }}"
-      register: keyops_held
+      register: __keyops_held
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ keyops_held.summary }}"
+        msg: "{{ __keyops_held.summary }}"
 
     - name: Say what is held
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_held.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }} held,
-          {{ keyops_held.results | selectattr('changed') | length }} of them newly,
+          {{ __keyops_held.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }} held,
+          {{ __keyops_held.results | selectattr('changed') | length }} of them newly,
           because: {{ keyops_reason }}
 
     - name: Warn of mistakes in the inventory

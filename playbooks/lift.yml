@@ -42,17 +42,17 @@
         freeze_id: "{{ keyops_freeze_id }}"
         reason: "{{ keyops_reason }}"
         agent: "{{ keyops_agent }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
       check_mode: true
-      register: keyops_looked_at
+      register: __keyops_looked_at
       changed_when: false
 
     - name: Ask whether to lift
       ansible.builtin.pause:
         prompt: |
-          {% set row = keyops_looked_at.results[0] %}
+          {% set row = __keyops_looked_at.results[0] %}
           Key {{ row.key_id }} ({{ row.usages | join(', ') }}) of {{ row.key_owners | join(', ') | truncate(300) }} is frozen:
           {% for freeze in row.freezes %}
             {{ freeze.created }} {{ freeze.reason | truncate(300) }}
@@ -62,12 +62,12 @@
           {% endfor %}
           It is to be lifted because: {{ keyops_reason }}
           Type the first 8 characters of the freeze ID to sign that, anything else to refuse
-      register: keyops_answer
+      register: __keyops_answer
       when: not (keyops_lift_without_asking | default(false) | bool)
 
     - name: See that the agent agreed
       ansible.builtin.assert:
-        that: keyops_answer.user_input | default('') | trim | lower == keyops_looked_at.results[0].freeze_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.results[0].freeze_id[:8]
         fail_msg: >-
           Nothing was signed: the first 8 characters of the freeze ID were not typed. Run it in a terminal, and type them
           when you agree.
@@ -76,13 +76,13 @@
 
     - name: Sign the lift
       keyops.lifecycle.freeze_lift: *lift
-      register: keyops_lift
+      register: __keyops_lift
 
     - name: Say how far it is
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_agent }} has lifted the freezes of key {{ keyops_lift.results[0].key_id }}. They
-          {{ 'are lifted' if keyops_lift.results[0].lifted_for else 'still hold: more agents of one group must sign' }}.
+          {{ keyops_agent }} has lifted the freezes of key {{ __keyops_lift.results[0].key_id }}. They
+          {{ 'are lifted' if __keyops_lift.results[0].lifted_for else 'still hold: more agents of one group must sign' }}.
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -9,9 +9,8 @@
   connection: local
   gather_facts: false
   vars:
-    keyops_recovery_groups: >-
-      {{ groups['all'] | map('extract', hostvars) | selectattr('keyops_recovery_groups', 'defined')
-      | map(attribute='keyops_recovery_groups') | flatten(levels=1) | unique }}
+    keyops_recovery_groups: "{{ __keyops_groups_of_hosts }}"
+  vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -34,19 +33,19 @@
         accept_rollback: "{{ keyops_accept_rollback | default(omit) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-      register: keyops_merged
+      register: __keyops_merged
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ keyops_merged.summary }}"
-      when: keyops_merged.summary | length > 0
+        msg: "{{ __keyops_merged.summary }}"
+      when: __keyops_merged.summary | length > 0
 
     - name: Say whose statements are new
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }}
+          {{ __keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }}
           new in the vault, signed by:
-          {{ keyops_merged.results | map(attribute='agent') | join(', ') or 'nobody' }}.
+          {{ __keyops_merged.results | map(attribute='agent') | join(', ') or 'nobody' }}.
       when: keyops_vault_copy is defined
 
     - name: Warn of mistakes in the inventory
@@ -57,6 +56,6 @@
     - name: Fail if a statement was not merged
       ansible.builtin.fail:
         msg: >-
-          {{ keyops_merged.rejected | length }} statement(s) in the copy were not merged, such as {{ keyops_merged.rejected[0] }}: no known agent has
+          {{ __keyops_merged.rejected | length }} statement(s) in the copy were not merged, such as {{ __keyops_merged.rejected[0] }}: no known agent has
           signed them. Add the successor to keyops_recovery_groups and run merge again; if there is none, find out who changed the copy.
-      when: keyops_merged.rejected | length > 0
+      when: __keyops_merged.rejected | length > 0

@@ -34,18 +34,18 @@
       keyops.lifecycle.vault_migration:
         source: "{{ keyops_migrate_source }}"
         destination: "{{ keyops_migrate_destination }}"
-      register: keyops_migration
+      register: __keyops_migration
 
     - name: Say what was copied
       ansible.builtin.debug:
-        msg: "{{ keyops_lines.splitlines() }}"
+        msg: "{{ __keyops_lines.splitlines() }}"
       vars:
-        keyops_lines: |-
+        __keyops_lines: |-
           prefix        objects   copied  destroyed
-          {% for row in keyops_migration.results %}
+          {% for row in __keyops_migration.results %}
           {{ '%-12s %8d %8d %10d' % (row.prefix, row.objects, row.copied, row.destroyed) }}
           {% endfor %}
-          The log ends with event {{ keyops_migration.head.number }}, {{ keyops_migration.head.digest }}
+          The log ends with event {{ __keyops_migration.head.number }}, {{ __keyops_migration.head.digest }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -11,9 +11,8 @@
   connection: local
   gather_facts: false
   vars:
-    keyops_recovery_groups: >-
-      {{ groups['all'] | map('extract', hostvars) | selectattr('keyops_recovery_groups', 'defined')
-      | map(attribute='keyops_recovery_groups') | flatten(levels=1) | unique }}
+    keyops_recovery_groups: "{{ __keyops_groups_of_hosts }}"
+  vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -34,15 +33,15 @@
         vault: "{{ keyops_vault }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-      register: keyops_protection
+      register: __keyops_protection
 
     - name: Say what is left
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_protection.results | map(attribute='added') | sum }} share(s) have got their layer. {{ keyops_protection.unprotected }} of
-          {{ keyops_protection.key_count }} key(s) are not protected yet{{ keyops_next if keyops_protection.unprotected else '.' }}
+          {{ __keyops_protection.results | map(attribute='added') | sum }} share(s) have got their layer. {{ __keyops_protection.unprotected }} of
+          {{ __keyops_protection.key_count }} key(s) are not protected yet{{ __keyops_next if __keyops_protection.unprotected else '.' }}
       vars:
-        keyops_next: ": their shares without the layer are still there. Have the agents decide to destroy these (docs/agents.md)."
+        __keyops_next: ": their shares without the layer are still there. Have the agents decide to destroy these (docs/agents.md)."
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

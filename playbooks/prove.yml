@@ -34,24 +34,24 @@
         vault: "{{ keyops_vault }}"
         agent: "{{ keyops_agent }}"
         sample: "{{ keyops_proof_sample | default(20) }}"
-        encryption_key: "{{ keyops_own_encryption_key }}"
-        encryption_key_passphrase: "{{ omit if keyops_own_encryption_key is match(keyops_on_card) else keyops_in_file }}"
-        encryption_key_pin: "{{ keyops_in_card if keyops_own_encryption_key is match(keyops_wants_pin) else omit }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
-        wrapping_key: "{{ keyops_wrapping or omit }}"
-        wrapping_key_passphrase: "{{ keyops_in_file if keyops_wrapping and keyops_wrapping is not match(keyops_on_card) else omit }}"
-        wrapping_key_pin: "{{ keyops_in_card if keyops_wrapping is match(keyops_wants_pin) else omit }}"
-        post_quantum_key: "{{ keyops_own_post_quantum_key | default(omit, true) }}"
-        post_quantum_key_passphrase: "{{ keyops_in_file }}"
-      register: keyops_proof
+        encryption_key: "{{ __keyops_own_encryption_key }}"
+        encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+        encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        wrapping_key: "{{ __keyops_wrapping or omit }}"
+        wrapping_key_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+        wrapping_key_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
+        post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
+        post_quantum_key_passphrase: "{{ __keyops_in_file }}"
+      register: __keyops_proof
 
     - name: Say how it went
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_proof.opened }} of {{ keyops_proof.results | length }} shares of the sample are right. {{ keyops_agent }} has
-          {{ keyops_proof.shares }}.
+          {{ __keyops_proof.opened }} of {{ __keyops_proof.results | length }} shares of the sample are right. {{ keyops_agent }} has
+          {{ __keyops_proof.shares }}.
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -61,4 +61,4 @@
     - name: Fail when a share does not open
       ansible.builtin.fail:
         msg: The warnings say what is wrong. Tell the administrator, since with one agent less, keys may be lost.
-      when: keyops_proof.opened < keyops_proof.results | length
+      when: __keyops_proof.opened < __keyops_proof.results | length

@@ -45,7 +45,7 @@
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml
           vars:
-            keyops_summarized: [recover]
+            __keyops_summarized: [recover]
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -24,4 +24,4 @@
     - name: Summarize
       ansible.builtin.import_tasks: tasks/summary.yml
       vars:
-        keyops_summarized: [request, decrypt]
+        __keyops_summarized: [request, decrypt]

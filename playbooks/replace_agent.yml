@@ -43,37 +43,37 @@
         lost: "{{ keyops_lost_agent }}"
         recipient: "{{ keyops_recipient }}"
         successor: "{{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_successor_file | expanduser] | path_join) | from_yaml }}"
-        encryption_key: "{{ keyops_own_encryption_key }}"
-        encryption_key_passphrase: "{{ omit if keyops_own_encryption_key is match(keyops_on_card) else keyops_in_file }}"
-        encryption_key_pin: "{{ keyops_in_card if keyops_own_encryption_key is match(keyops_wants_pin) else omit }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
-        wrapping_key: "{{ keyops_wrapping or omit }}"
-        wrapping_key_passphrase: "{{ keyops_in_file if keyops_wrapping and keyops_wrapping is not match(keyops_on_card) else omit }}"
-        wrapping_key_pin: "{{ keyops_in_card if keyops_wrapping is match(keyops_wants_pin) else omit }}"
-        post_quantum_key: "{{ keyops_own_post_quantum_key | default(omit, true) }}"
-        post_quantum_key_passphrase: "{{ keyops_in_file }}"
+        encryption_key: "{{ __keyops_own_encryption_key }}"
+        encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+        encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        wrapping_key: "{{ __keyops_wrapping or omit }}"
+        wrapping_key_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+        wrapping_key_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
+        post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
+        post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: keyops_looked_at
+      register: __keyops_looked_at
       changed_when: false
       # One bad share must not hold back the others: the real run reports it.
-      failed_when: keyops_looked_at.successor_id is undefined
+      failed_when: __keyops_looked_at.successor_id is undefined
 
     - name: Ask whether to go on
       ansible.builtin.pause:
         prompt: |
-          {{ keyops_lost_agent }} would be replaced by {{ keyops_looked_at.successor }}, for {{ keyops_looked_at.results | length }} share(s).
+          {{ keyops_lost_agent }} would be replaced by {{ __keyops_looked_at.successor }}, for {{ __keyops_looked_at.results | length }} share(s).
           Once m agents have done this, the machine of {{ keyops_recipient }} CAN OPEN EVERY ONE OF THESE KEYS while it works.
-          Agent ID of {{ keyops_recipient }}: {{ keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
+          Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
           Ask the successor for the agent ID, in person. Type its first 8 characters to go on, anything else to refuse
-      register: keyops_answer
+      register: __keyops_answer
       when: &asked >-
-        keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
+        __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
 
     - name: See that the agent agreed
       ansible.builtin.assert:
-        that: keyops_answer.user_input | default('') | trim | lower == keyops_looked_at.successor_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
         fail_msg: >-
           Nothing was released: that is not how the agent ID of this successor begins. Run it in a terminal; if the successor told
           you these characters, the file has somebody else's certificates.
@@ -82,19 +82,19 @@
 
     - name: Release the shares, or work out the lost ones
       keyops.lifecycle.share_repair: *repair
-      register: keyops_repair
+      register: __keyops_repair
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ keyops_repair.summary }}"
-      when: keyops_repair.summary | length > 0
+        msg: "{{ __keyops_repair.summary }}"
+      when: __keyops_repair.summary | length > 0
 
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
-          {{ 'worked out for ' ~ keyops_repair.successor ~ ', who now runs the playbook take_over with keyops_predecessor=' ~ keyops_lost_agent
-             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ keyops_pass_on }}
+          {{ __keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
+          {{ 'worked out for ' ~ __keyops_repair.successor ~ ', who now runs the playbook take_over with keyops_predecessor=' ~ keyops_lost_agent
+             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_pass_on }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -44,7 +44,7 @@
     - name: Summarize
       ansible.builtin.import_tasks: tasks/summary.yml
       vars:
-        keyops_summarized: [request]
+        __keyops_summarized: [request]
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -50,46 +50,46 @@
           threshold: "{{ keyops_new_threshold }}"
           agents: "{{ lookup('keyops.lifecycle.agents', [lookup('ansible.builtin.env', 'PWD'), keyops_new_agents | expanduser] | path_join) }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-        encryption_key: "{{ keyops_own_encryption_key }}"
-        encryption_key_passphrase: "{{ omit if keyops_own_encryption_key is match(keyops_on_card) else keyops_in_file }}"
-        encryption_key_pin: "{{ keyops_in_card if keyops_own_encryption_key is match(keyops_wants_pin) else omit }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
-        wrapping_key: "{{ keyops_wrapping or omit }}"
-        wrapping_key_passphrase: "{{ keyops_in_file if keyops_wrapping and keyops_wrapping is not match(keyops_on_card) else omit }}"
-        wrapping_key_pin: "{{ keyops_in_card if keyops_wrapping is match(keyops_wants_pin) else omit }}"
-        post_quantum_key: "{{ keyops_own_post_quantum_key | default(omit, true) }}"
-        post_quantum_key_passphrase: "{{ keyops_in_file }}"
+        encryption_key: "{{ __keyops_own_encryption_key }}"
+        encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+        encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        wrapping_key: "{{ __keyops_wrapping or omit }}"
+        wrapping_key_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+        wrapping_key_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
+        post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
+        post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: keyops_looked_at
+      register: __keyops_looked_at
       changed_when: false
       # One bad share must not hold back the others: the real run reports it.
-      failed_when: keyops_looked_at.successor_id is undefined
+      failed_when: __keyops_looked_at.successor_id is undefined
 
     - name: Ask whether to go on
       ansible.builtin.pause:
         prompt: |
-          {% for group in keyops_looked_at.groups %}
+          {% for group in __keyops_looked_at.groups %}
           {{ group.name }} has {{ group.threshold }} of {{ group.agents | length }} agents now: {{ group.agents | join(', ') }}.
           {% endfor %}
-          It would have {{ keyops_new_threshold }} of {{ keyops_new_names | length }}: {{ keyops_new_names | join(', ') }}.
-          {{ keyops_looked_at.results | length }} share(s), of keys of {{ keyops_owners | length }} owner(s): {{ keyops_owners[:20] | join(', ') }}.
+          It would have {{ keyops_new_threshold }} of {{ __keyops_new_names | length }}: {{ __keyops_new_names | join(', ') }}.
+          {{ __keyops_looked_at.results | length }} share(s), of keys of {{ __keyops_owners | length }} owner(s): {{ __keyops_owners[:20] | join(', ') }}.
           Once m agents have done this, the machine of {{ keyops_recipient }} CAN OPEN EVERY ONE OF THESE KEYS while it works, and so can
           that of {{ keyops_prover }} while it proves the new shares.
-          Agent ID of {{ keyops_recipient }}: {{ keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
+          Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
           Ask the administrator for the group ID, in person. Type its first 8 characters to go on, anything else to refuse
-      register: keyops_answer
+      register: __keyops_answer
       when: &asked >-
-        keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
+        __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
       vars:
-        keyops_new_names: >-
+        __keyops_new_names: >-
           {{ lookup('keyops.lifecycle.agents', [lookup('ansible.builtin.env', 'PWD'), keyops_new_agents | expanduser] | path_join) | map(attribute='name') }}
-        keyops_owners: "{{ keyops_looked_at.results | map(attribute='key_owner') | unique | sort }}"
+        __keyops_owners: "{{ __keyops_looked_at.results | map(attribute='key_owner') | unique | sort }}"
 
     - name: See that the agent agreed
       ansible.builtin.assert:
-        that: keyops_answer.user_input | default('') | trim | lower == keyops_looked_at.successor_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
         fail_msg: >-
           Nothing was released: that is not how the ID of this group begins. Run it in a terminal; if the administrator told you
           these characters, the folder has other agents, or you gave another threshold.
@@ -98,20 +98,20 @@
 
     - name: Release the shares, or make the new ones
       keyops.lifecycle.share_repair: *reshare
-      register: keyops_repair
+      register: __keyops_repair
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ keyops_repair.summary }}"
-      when: keyops_repair.summary | length > 0
+        msg: "{{ __keyops_repair.summary }}"
+      when: __keyops_repair.summary | length > 0
 
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
+          {{ __keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
           {{ 'made anew. Every agent of the new group now runs the playbook take_over with keyops_group=' ~ keyops_group ~ ', ' ~ keyops_prover
              ~ ' last. Until then nothing is proven: the old agents keep their keys'
-             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ keyops_pass_on }}
+             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_pass_on }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -39,10 +39,10 @@
 
         - name: Fail for a host that the vault does not know
           ansible.builtin.fail:
-            msg: "{{ keyops_known.unknown_host }}"
-          when: keyops_known.unknown_host is not none
+            msg: "{{ __keyops_known.unknown_host }}"
+          when: __keyops_known.unknown_host is not none
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml
           vars:
-            keyops_summarized: [request, recover]
+            __keyops_summarized: [request, recover]

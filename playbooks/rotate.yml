@@ -11,17 +11,17 @@
   connection: local
   gather_facts: false
   vars:
-    keyops_prepared: "{{ groups['all'] | map('extract', hostvars) | selectattr('keyops_keys', 'defined') | length > 0 }}"
+    __keyops_prepared: "{{ groups['all'] | map('extract', hostvars) | selectattr('keyops_keys', 'defined') | length > 0 }}"
   tasks:
     # A mistyped name may be why; where there is something to do, the roles look for that.
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
         hosts: "{{ groups['all'] }}"
-      when: not (keyops_prepared | bool)
+      when: not (__keyops_prepared | bool)
 
     - name: Fail when no host has keys
       ansible.builtin.assert:
-        that: keyops_prepared | bool
+        that: __keyops_prepared | bool
         fail_msg: >-
           No host has keyops_keys. Define it beside the inventory (group_vars or host_vars); a playbook of a collection
           does not see your playbook folder.
@@ -44,4 +44,4 @@
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml
           vars:
-            keyops_summarized: [rotate]
+            __keyops_summarized: [rotate]

@@ -40,38 +40,38 @@
         agent: "{{ keyops_agent }}"
         predecessor: "{{ keyops_predecessor | default(omit) }}"
         group: "{{ keyops_group | default(omit) }}"
-        encryption_key: "{{ keyops_own_encryption_key }}"
-        encryption_key_passphrase: "{{ omit if keyops_own_encryption_key is match(keyops_on_card) else keyops_in_file }}"
-        encryption_key_pin: "{{ keyops_in_card if keyops_own_encryption_key is match(keyops_wants_pin) else omit }}"
-        signing_key: "{{ keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if keyops_own_signing_key is match(keyops_on_card) else keyops_in_file }}"
-        signing_key_pin: "{{ keyops_in_card if keyops_own_signing_key is match(keyops_wants_pin) else omit }}"
-        wrapping_key: "{{ keyops_wrapping or omit }}"
-        wrapping_key_passphrase: "{{ keyops_in_file if keyops_wrapping and keyops_wrapping is not match(keyops_on_card) else omit }}"
-        wrapping_key_pin: "{{ keyops_in_card if keyops_wrapping is match(keyops_wants_pin) else omit }}"
-        post_quantum_key: "{{ keyops_own_post_quantum_key | default(omit, true) }}"
-        post_quantum_key_passphrase: "{{ keyops_in_file }}"
-      register: keyops_takeover
+        encryption_key: "{{ __keyops_own_encryption_key }}"
+        encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+        encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+        signing_key: "{{ __keyops_own_signing_key }}"
+        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        wrapping_key: "{{ __keyops_wrapping or omit }}"
+        wrapping_key_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+        wrapping_key_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
+        post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
+        post_quantum_key_passphrase: "{{ __keyops_in_file }}"
+      register: __keyops_takeover
 
     - name: List the keys
       ansible.builtin.debug:
-        msg: "{{ keyops_takeover.summary }}"
-      when: keyops_takeover.summary | length > 0
+        msg: "{{ __keyops_takeover.summary }}"
+      when: __keyops_takeover.summary | length > 0
 
     - name: Say what comes next
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_right ~ ' share(s) are right, and ' ~ ('would be ' if ansible_check_mode else '') ~ 'signed for'
-             if keyops_right | int > 0 else 'No share was left to take over' }}.
-          {{ keyops_next }}.{{ keyops_pass_on }}
+          {{ __keyops_right ~ ' share(s) are right, and ' ~ ('would be ' if ansible_check_mode else '') ~ 'signed for'
+             if __keyops_right | int > 0 else 'No share was left to take over' }}.
+          {{ __keyops_next }}.{{ __keyops_pass_on }}
       vars:
-        keyops_right: "{{ keyops_takeover.results | rejectattr('problem') | length }}"
-        keyops_completion: "an administrator runs the playbook complete_handover with keyops_group={{ keyops_group | default('') }}"
-        keyops_next: >-
+        __keyops_right: "{{ __keyops_takeover.results | rejectattr('problem') | length }}"
+        __keyops_completion: "an administrator runs the playbook complete_handover with keyops_group={{ keyops_group | default('') }}"
+        __keyops_next: >-
           {{ 'An administrator now puts ' ~ keyops_agent ~ ' in the place of ' ~ keyops_predecessor ~ ' in keyops_recovery_groups, and runs the '
              ~ 'playbook complete_handover with keyops_agent=' ~ keyops_predecessor if keyops_group is not defined
-             else 'Next, ' ~ keyops_takeover.awaited | join(', then ') ~ ' must run this playbook. After that ' ~ keyops_completion if keyops_takeover.awaited
-             else 'All agents of the group have done this. Now ' ~ keyops_completion }}
+             else 'Next, ' ~ __keyops_takeover.awaited | join(', then ') ~ ' must run this playbook. After that ' ~ __keyops_completion
+             if __keyops_takeover.awaited else 'All agents of the group have done this. Now ' ~ __keyops_completion }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -11,9 +11,8 @@
   connection: local
   gather_facts: false
   vars:
-    keyops_recovery_groups: >-
-      {{ groups['all'] | map('extract', hostvars) | selectattr('keyops_recovery_groups', 'defined')
-      | map(attribute='keyops_recovery_groups') | flatten(levels=1) | unique }}
+    keyops_recovery_groups: "{{ __keyops_groups_of_hosts }}"
+  vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: See that it is known which server, and for whom
       ansible.builtin.assert:
@@ -33,7 +32,7 @@
       ansible.builtin.debug:
         msg: "{{ [headline, changes[:10], 'and %d more' % (changes | length - 10) if changes | length > 10 else []] | flatten }}"
       vars:
-        settings: "{{ keyops_vault_audited.results | default([]) + keyops_vault_engine.results + keyops_vault_made.results }}"
+        settings: "{{ __keyops_vault_audited.results | default([]) + __keyops_vault_engine.results + __keyops_vault_made.results }}"
         changes: "{{ settings | selectattr('changed') | map(attribute='path') | list }}"
         headline: >-
           {{ changes | length }} of {{ settings | length }} server settings {{ 'would change' if ansible_check_mode else 'changed' }}.

@@ -37,13 +37,13 @@
         receipt: "{{ keyops_deposit_receipt }}"
         signing_key: "{{ keyops_deposit_key }}"
         signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
-      register: keyops_verified
+      register: __keyops_verified
 
     - name: Say what it holds
       ansible.builtin.debug:
         msg: >-
-          The deposit is whole: {{ keyops_verified.key_count }} key(s) of {{ keyops_verified.key_owners | join(', ') }}, written
-          {{ keyops_verified.created }}. Send {{ keyops_deposit_receipt }} to the owner.
+          The deposit is whole: {{ __keyops_verified.key_count }} key(s) of {{ __keyops_verified.key_owners | join(', ') }}, written
+          {{ __keyops_verified.created }}. Send {{ keyops_deposit_receipt }} to the owner.
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -11,7 +11,7 @@
   gather_facts: false
   vars:
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
-    keyops_known_vaults: >-
+    __keyops_known_vaults: >-
       {{ [keyops_vault] if keyops_vault is defined
          else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined')
               | map(attribute='keyops_vault') | unique }}
@@ -24,36 +24,36 @@
 
     - name: See that there is one vault
       ansible.builtin.assert:
-        that: keyops_known_vaults | length == 1
+        that: __keyops_known_vaults | length == 1
         fail_msg: >-
-          The hosts have {{ keyops_known_vaults | length }} different keyops_vault. Define it beside the inventory, for
+          The hosts have {{ __keyops_known_vaults | length }} different keyops_vault. Define it beside the inventory, for
           all hosts or for localhost.
         quiet: true
 
     - name: Verify the log
       keyops.lifecycle.lifecycle_log_info:
-        vault: "{{ keyops_known_vaults | first }}"
+        vault: "{{ __keyops_known_vaults | first }}"
         expected_heads: "{{ keyops_expected_heads | default([]) }}"
         signing_certificates: "{{ keyops_log_signing_certificates | default([]) }}"
         known_problems: "{{ keyops_known_log_problems | default([]) }}"
         since: 999999999999  # all events are checked, and none is returned
         fail_on_problems: true
-      register: keyops_log
+      register: __keyops_log
 
     - name: Keep the head with the job, where a job controller has artifacts (docs/awx.md)
       ansible.builtin.set_stats:
         data:
-          keyops_log_head: "{{ keyops_log.head }}"
+          keyops_log_head: "{{ __keyops_log.head }}"
 
     - name: Summarise the verification
       ansible.builtin.debug:
         msg:
-          - "The log verifies. Its head is event {{ keyops_log.head.number }}, {{ keyops_log.head.digest }}."
+          - "The log verifies. Its head is event {{ __keyops_log.head.number }}, {{ __keyops_log.head.digest }}."
           - >-
             Expected heads: {{ keyops_expected_heads | default([]) | length }}.
-            Known problems accepted: {{ keyops_log.problems | length }}.
+            Known problems accepted: {{ __keyops_log.problems | length }}.
             Signatures: {{ 'verified' if keyops_log_signing_certificates | default([]) else 'not checked (keyops_log_signing_certificates)' }}.
-          - "{{ ('The head was appended to ' ~ keyops_log.id_file) if keyops_log.id_file is defined else 'No file was written.' }}"
+          - "{{ ('The head was appended to ' ~ __keyops_log.id_file) if __keyops_log.id_file is defined else 'No file was written.' }}"
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

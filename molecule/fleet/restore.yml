@@ -23,7 +23,7 @@
           - key_id: "{{ lost_key.key_id }}"
             key: "{{ lost_key.key }}"
       vars:
-        lost_key: "{{ keyops_known.results | first }}"
+        lost_key: "{{ __keyops_known.results | first }}"
       register: too_early
       failed_when: too_early.error_class | default('') != 'QuorumNotReached'
 
@@ -53,12 +53,12 @@
     - name: Every lost key must be back, with its mode and owner
       ansible.builtin.assert:
         that:
-          - keyops_recovery.results | map(attribute='key') | sort == back.results | map(attribute='item.key') | sort
-          - keyops_recovery.results | map(attribute='agents') | unique == [['agent1', 'agent3']]
+          - __keyops_recovery.results | map(attribute='key') | sort == back.results | map(attribute='item.key') | sort
+          - __keyops_recovery.results | map(attribute='agents') | unique == [['agent1', 'agent3']]
           - back.results | map(attribute='stat.exists') | unique == [true]
           - back.results | map(attribute='stat.mode') | list == wanted | map(attribute='mode', default='0600') | list
           - back.results | map(attribute='stat.pw_name') | list == wanted | map(attribute='owner', default='root') | list
-        fail_msg: "{{ keyops_recovery | to_nice_yaml }}"
+        fail_msg: "{{ __keyops_recovery | to_nice_yaml }}"
         quiet: true
       vars:
         wanted: "{{ keyops_keys | selectattr('usage', 'in', ['key_transport', 'key_agreement']) }}"
@@ -81,7 +81,7 @@
     - name: Recovered keys must be what the inventory asks for
       ansible.builtin.assert:
         that:
-          - keyops_generated is not changed
-          - keyops_archived is not changed
-        fail_msg: "{{ {'generated': keyops_generated, 'archived': keyops_archived} | to_nice_yaml }}"
+          - __keyops_generated is not changed
+          - __keyops_archived is not changed
+        fail_msg: "{{ {'generated': __keyops_generated, 'archived': __keyops_archived} | to_nice_yaml }}"
         quiet: true

@@ -121,9 +121,9 @@
     - name: The keys must stay as they came back, and their archive must stand
       ansible.builtin.assert:
         that:
-          - keyops_generated is not changed
-          - keyops_generated.results | map(attribute='key_id') == before_loss.results[:2] | map(attribute='key_id')
-          - keyops_archived is not changed
-          - keyops_archived.results | map(attribute='state') | unique == ['archived']
-        fail_msg: "{{ {'generated': keyops_generated, 'archived': keyops_archived} | to_nice_yaml }}"
+          - __keyops_generated is not changed
+          - __keyops_generated.results | map(attribute='key_id') == before_loss.results[:2] | map(attribute='key_id')
+          - __keyops_archived is not changed
+          - __keyops_archived.results | map(attribute='state') | unique == ['archived']
+        fail_msg: "{{ {'generated': __keyops_generated, 'archived': __keyops_archived} | to_nice_yaml }}"
         quiet: true

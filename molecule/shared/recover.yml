@@ -24,7 +24,7 @@
         request_id: "{{ keyops_request.request_id }}"
         keys:
           - key_id: "{{ keyops_request.results[0].key_id }}"
-            key: "{{ (keyops_known.results | selectattr('key_id', 'eq', keyops_request.results[0].key_id) | first).key }}"
+            key: "{{ (__keyops_known.results | selectattr('key_id', 'eq', keyops_request.results[0].key_id) | first).key }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: too_early
       failed_when: too_early.error_class | default('') != 'QuorumNotReached'
@@ -48,11 +48,11 @@
     - name: Every lost key must be back, by the shares of the two agents
       ansible.builtin.assert:
         that:
-          - keyops_recovery.results | map(attribute='key') | sort == lost | sort
-          - keyops_recovery.results | map(attribute='changed') | unique == [true]
-          - keyops_recovery.results | map(attribute='agents') | unique == [['agent1', 'agent3']]
-          - keyops_recovery.results | map(attribute='problems') | flatten == []
-        fail_msg: "{{ keyops_recovery | to_nice_yaml }}"
+          - __keyops_recovery.results | map(attribute='key') | sort == lost | sort
+          - __keyops_recovery.results | map(attribute='changed') | unique == [true]
+          - __keyops_recovery.results | map(attribute='agents') | unique == [['agent1', 'agent3']]
+          - __keyops_recovery.results | map(attribute='problems') | flatten == []
+        fail_msg: "{{ __keyops_recovery | to_nice_yaml }}"
         quiet: true
       vars:
         lost: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') | map(attribute='key') }}"
@@ -76,8 +76,8 @@
     - name: Recovered keys must be what the inventory asks for
       ansible.builtin.assert:
         that:
-          - keyops_recovery is not changed
-          - keyops_generated is not changed
-          - keyops_archived is not changed
-        fail_msg: "{{ {'generated': keyops_generated, 'archived': keyops_archived} | to_nice_yaml }}"
+          - __keyops_recovery is not changed
+          - __keyops_generated is not changed
+          - __keyops_archived is not changed
+        fail_msg: "{{ {'generated': __keyops_generated, 'archived': __keyops_archived} | to_nice_yaml }}"
         quiet: true

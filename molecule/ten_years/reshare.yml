@@ -61,6 +61,6 @@
   tasks:
     - name: No record may have the old group
       ansible.builtin.assert:
-        that: keyops_completed.results | map(attribute='state') | unique == ['completed']
-        fail_msg: "{{ keyops_completed | to_nice_yaml }}"
+        that: __keyops_completed.results | map(attribute='state') | unique == ['completed']
+        fail_msg: "{{ __keyops_completed | to_nice_yaml }}"
         quiet: true

@@ -35,8 +35,8 @@
   tasks:
     - name: No record may miss the successor
       ansible.builtin.assert:
-        that: keyops_completed.results | map(attribute='state') | unique == ['completed']
-        fail_msg: "{{ keyops_completed | to_nice_yaml }}"
+        that: __keyops_completed.results | map(attribute='state') | unique == ['completed']
+        fail_msg: "{{ __keyops_completed | to_nice_yaml }}"
         quiet: true
 
     - name: Remove all that the predecessor had

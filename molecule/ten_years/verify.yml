@@ -11,9 +11,9 @@
     - name: Nothing may have changed
       ansible.builtin.assert:
         that:
-          - keyops_archived is not changed
-          - keyops_archived.results | map(attribute='state') == ['archived']
-        fail_msg: "{{ keyops_archived | to_nice_yaml }}"
+          - __keyops_archived is not changed
+          - __keyops_archived.results | map(attribute='state') == ['archived']
+        fail_msg: "{{ __keyops_archived | to_nice_yaml }}"
         quiet: true
 
 - name: Ask for all keys of the host that is gone
@@ -48,9 +48,9 @@
     - name: All three generations of the key must be back, by the new agents
       ansible.builtin.assert:
         that:
-          - keyops_recovery.results | length == 3
-          - keyops_recovery.results | map(attribute='agents') | map('sort') | unique == [['fritz', 'gina']]
-        fail_msg: "{{ keyops_recovery | to_nice_yaml }}"
+          - __keyops_recovery.results | length == 3
+          - __keyops_recovery.results | map(attribute='agents') | map('sort') | unique == [['fritz', 'gina']]
+        fail_msg: "{{ __keyops_recovery | to_nice_yaml }}"
         quiet: true
 
     - name: Decrypt it with OpenSSL
@@ -75,7 +75,7 @@
       changed_when: false
       failed_when: opened.rc != 0 or opened.stdout_lines | sort != key_ids | sort
       vars:
-        key_ids: "{{ hostvars['files1'].keyops_recovery.results | map(attribute='key_id') }}"
+        key_ids: "{{ hostvars['files1'].__keyops_recovery.results | map(attribute='key_id') }}"
 
 - name: Let the escrow agency do it, when the owner does not exist any more
   ansible.builtin.import_playbook: escrow.yml

@@ -5,16 +5,16 @@
 # A play without hosts is skipped and looks like one in which all is well. So does a list with one mistyped name.
 - name: See that the pattern matches a host
   ansible.builtin.assert:
-    that: keyops_mistyped | length == 0 and query('inventory_hostnames', keyops_pattern) | length > 0
+    that: __keyops_mistyped | length == 0 and query('inventory_hostnames', __keyops_pattern) | length > 0
     fail_msg: >-
-      No host of the inventory matches {{ keyops_mistyped | join(', ') or keyops_pattern }}, so nothing was done. Correct
+      No host of the inventory matches {{ __keyops_mistyped | join(', ') or __keyops_pattern }}, so nothing was done. Correct
       keyops_hosts or the inventory.
     quiet: true
   vars:
-    keyops_pattern: "{{ [keyops_hosts | default('all:!localhost')] | flatten | join(',') }}"
+    __keyops_pattern: "{{ [keyops_hosts | default('all:!localhost')] | flatten | join(',') }}"
     # Plain names only. A colon does not separate within an IPv6 address, a slice or a regular expression.
-    keyops_mistyped: >-
-      {{ keyops_pattern.split(',' if keyops_pattern is search('[,~[]|::') or keyops_pattern in groups['all'] else ':')
+    __keyops_mistyped: >-
+      {{ __keyops_pattern.split(',' if __keyops_pattern is search('[,~[]|::') or __keyops_pattern in groups['all'] else ':')
          | map('trim', ' !&') | select('match', '[A-Za-z0-9_][A-Za-z0-9_.-]*$')
          | keyops.lifecycle.unknown_names(groups['all'] + groups | list + ['localhost', '127.0.0.1']) }}
   become: false

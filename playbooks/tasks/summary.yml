@@ -7,5 +7,5 @@
   ansible.builtin.debug:
     msg: >-
       {{ ([inventory_hostname] if lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') is search('free|host_pinned') else ansible_play_hosts_all)
-         | keyops.lifecycle.run_summary(hostvars, keyops_summarized, ansible_check_mode) }}
+         | keyops.lifecycle.run_summary(hostvars, __keyops_summarized, ansible_check_mode) }}
   run_once: true

@@ -7,22 +7,23 @@
 ansible_python_interpreter: "{{ ansible_playbook_python }}"
 ansible_become: false  # overrides the inventory's variable, which the keyword does not
 # Where enrol has made them.
-keyops_own: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
+__keyops_own: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
 # It notes there which of them are on a card.
-keyops_noted: "{{ (lookup('ansible.builtin.file', keyops_own ~ '/places.yml') | from_yaml) if (keyops_own ~ '/places.yml') is file else {} }}"
-keyops_own_encryption_key: "{{ keyops_agent_encryption_key | default(keyops_noted.keyops_agent_encryption_key | default(keyops_own ~ '/encryption.key')) }}"
-keyops_own_signing_key: "{{ keyops_agent_signing_key | default(keyops_noted.keyops_agent_signing_key | default(keyops_own ~ '/signing.key')) }}"
-keyops_own_post_quantum_key: "{{ keyops_agent_post_quantum_key | default(keyops_noted.keyops_agent_post_quantum_key | default('')) }}"
+__keyops_noted: "{{ (lookup('ansible.builtin.file', __keyops_own ~ '/places.yml') | from_yaml) if (__keyops_own ~ '/places.yml') is file else {} }}"
+__keyops_own_encryption_key: >-
+  {{ keyops_agent_encryption_key | default(__keyops_noted.keyops_agent_encryption_key | default(__keyops_own ~ '/encryption.key')) }}
+__keyops_own_signing_key: "{{ keyops_agent_signing_key | default(__keyops_noted.keyops_agent_signing_key | default(__keyops_own ~ '/signing.key')) }}"
+__keyops_own_post_quantum_key: "{{ keyops_agent_post_quantum_key | default(__keyops_noted.keyops_agent_post_quantum_key | default('')) }}"
 # Keys in files have a passphrase, keys on a smart card its PIN.
-keyops_on_card: "(?i)pkcs11:"
-keyops_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
-keyops_in_file: "{{ keyops_agent_passphrase | default(omit, true) }}"
+__keyops_on_card: "(?i)pkcs11:"
+__keyops_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
+__keyops_in_file: "{{ keyops_agent_passphrase | default(omit, true) }}"
 # Without a terminal Ansible takes the word None for what was typed: as a PIN it would cost the card a try.
-keyops_in_card: "{{ keyops_agent_pin | default(keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) | default(omit, true) }}"
-keyops_wrapping: >-
+__keyops_in_card: "{{ keyops_agent_pin | default(keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) | default(omit, true) }}"
+__keyops_wrapping: >-
   {{ keyops_agent_wrapping_key
-     | default(keyops_noted.keyops_agent_wrapping_key | default((keyops_own ~ '/wrapping.key') if (keyops_own ~ '/wrapping.key') is file else '')) }}
+     | default(__keyops_noted.keyops_agent_wrapping_key | default((__keyops_own ~ '/wrapping.key') if (__keyops_own ~ '/wrapping.key') is file else '')) }}
 # Said after each step that signs something for others.
-keyops_pass_on: >-
+__keyops_pass_on: >-
   {{ (' If ' ~ keyops_vault.path ~ ' is a copy of the vault, pass it on to who is next, and at last to the administrator, for the playbook merge: what '
       ~ 'you have signed is in no other.') if keyops_vault.path is defined else '' }}

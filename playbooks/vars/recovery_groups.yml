@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
+__keyops_groups_of_hosts: >-
+  {{ groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | flatten(levels=1) | unique }}
 # Today's recovery groups: those of all hosts, or the controller's own if the inventory has no host with any.
-__keyops_all_groups: >-
-  {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | flatten(levels=1) | unique)
-     or keyops_recovery_groups | default([]) }}
+__keyops_all_groups: "{{ __keyops_groups_of_hosts or keyops_recovery_groups | default([]) }}"

@@ -7,11 +7,11 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import variable_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.ansible_internals import evaluate, variables_of
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.inventory_check import Host, run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate, variables_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.inventory_check import Host, run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
 class ActionModule(LifecycleAction):

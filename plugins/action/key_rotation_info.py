@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_rotation_info import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.key_rotation_info import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_rotation_info import run
 
 
 class ActionModule(LifecycleAction):

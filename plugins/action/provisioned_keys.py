@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process.provisioned_keys import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.provisioned_keys import run
 
 
 class ActionModule(LifecycleAction):

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.requester_certificate import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
 class ActionModule(LifecycleAction):

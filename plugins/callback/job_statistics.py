@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The callback that counts; what it counts is in plugins/plugin_utils/job_statistics.py."""
+"""The callback that counts; what it counts is in plugins/plugin_utils/_ansible/job_statistics.py."""
 
 from __future__ import annotations
 
@@ -37,8 +37,8 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.ansible_internals import take_ended_task
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.job_statistics import Statistics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import take_ended_task
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
 
 
 class CallbackModule(CallbackBase):

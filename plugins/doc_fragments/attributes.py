@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The attributes that all modules share."""
+"""The attributes that all modules share. A module lists this fragment last: the first one to state a value wins."""
 
 from __future__ import annotations
 
@@ -32,23 +32,8 @@ attributes:
       - keyops.lifecycle.all
 """
 
-    VAULT_GROUP = r"""
-options: {}
-attributes:
-  action_group:
-    description: >-
-      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set an option of all modules in a play, which each of
-      them must have, and C(group/keyops.lifecycle.vault) to set O(vault) for all modules that have it.
-    support: full
-    membership:
-      - keyops.lifecycle.all
-      - keyops.lifecycle.vault
-"""
-
     INFO = r"""
 options: {}
-requirements:
-  - cryptography >= 3.4.8 on hosts, >= 38 on the controller
 attributes:
   check_mode:
     description: Changes nothing, so it runs in C(check_mode) as always.
@@ -59,11 +44,12 @@ attributes:
   idempotent:
     description: Changes nothing.
     support: full
-  action_group:
-    description: >-
-      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set an option of all modules in a play, which each of
-      them must have.
-    support: full
-    membership:
-      - keyops.lifecycle.all
+"""
+
+    NO_DIFF = r"""
+options: {}
+attributes:
+  diff_mode:
+    description: Returns no difference.
+    support: none
 """

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A recovery agent's name and keys, on its own machine."""
+"""A recovery agent's name and keys, on their own machine. The signing key is in options.SIGNING_KEY."""
 
 from __future__ import annotations
 
@@ -26,18 +26,6 @@ options:
   encryption_key_pin:
     description: >-
       User PIN of the smart card that O(encryption_key) is on, unless C(pin-source) is in the URI. It is tried once, and
-      each card is logged in to once.
-    type: str
-  signing_key:
-    description: Key reference of the agent's signing key on this machine, a path or a C(pkcs11:) URI.
-    type: str
-    required: true
-  signing_key_passphrase:
-    description: Passphrase of O(signing_key) in a file.
-    type: str
-  signing_key_pin:
-    description: >-
-      User PIN of the smart card that O(signing_key) is on, unless C(pin-source) is in the URI. It is tried once, and
       each card is logged in to once.
     type: str
   wrapping_key:

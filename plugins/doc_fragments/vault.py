@@ -9,6 +9,15 @@ from __future__ import annotations
 
 class ModuleDocFragment:
     DOCUMENTATION = r"""
+attributes:
+  action_group:
+    description: >-
+      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set an option of all modules in a play, which each of
+      them must have, and C(group/keyops.lifecycle.vault) to set O(vault) for all modules that have it.
+    support: full
+    membership:
+      - keyops.lifecycle.all
+      - keyops.lifecycle.vault
 options:
   vault:
     description:

@@ -6,6 +6,52 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: audit_report
+short_description: Show the outcome of a fleet audit in another form
+version_added: 0.1.0
+description:
+  - Turns what M(keyops.lifecycle.fleet_audit) returns as C(audit) into a page of HTML, into SARIF 2.1.0, or into
+    metrics for Prometheus.
+  - The page has everything in it and opens no connection. All values are escaped.
+author: keyops.lifecycle maintainers (@keyops)
+positional: form, history, title
+options:
+  _input:
+    description: The outcome, as it stands in C(audit.json).
+    type: dict
+    required: true
+  form:
+    description: What to make of it.
+    type: str
+    choices: [page, sarif, metrics]
+    required: true
+  history:
+    description: C(time) and C(summary) of past audits, the oldest first, for the page's chart over time.
+    type: list
+    elements: dict
+    default: []
+  title:
+    description: Title of the page.
+    type: str
+    default: Private keys
+"""
+
+EXAMPLES = r"""
+- name: Write the page
+  ansible.builtin.copy:
+    content: "{{ judged.audit | keyops.lifecycle.audit_report('page') }}"
+    dest: /srv/reports/keys.html
+    mode: "0600"
+  delegate_to: localhost
+"""
+
+RETURN = r"""
+_value:
+  description: Text of the page or of the metrics; for V(sarif) a dictionary.
+  type: raw
+"""
+
 from collections.abc import Mapping, Sequence
 
 from ansible.errors import AnsibleFilterError
@@ -20,10 +66,10 @@ def audit_report(audit: Mapping, form: str, history: Sequence[Mapping] = (), tit
         AnsibleFilterError: for another form, or what is no outcome of this version.
     """
     # For the first filter that a task uses, Ansible loads all of the collection: this code is for audits alone.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.audit_outcome import FORMAT
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.audit_metrics import render_metrics
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.audit_sarif import build_sarif
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.report_page import render_page
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
 
     if form not in _FORMS:
         raise AnsibleFilterError(f"audit_report: one of {', '.join(_FORMS)} was expected, not {form!r}")

@@ -6,10 +6,48 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: by_issuer
+short_description: Group the certificates that a list like keyops_keys wants by who issues them
+version_added: 0.1.0
+description:
+  - Returns an item for each issuer, with the certificates that the module M(keyops.lifecycle.key_certificate) looks
+    after.
+  - Left out are keys without C(request), with C(state=absent), and with C(issuer=false).
+author: keyops.lifecycle maintainers (@keyops)
+positional: issuer
+options:
+  _input:
+    description: The list of keys.
+    type: list
+    elements: dict
+    required: true
+  issuer:
+    description: The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify).
+    type: dict
+"""
+
+EXAMPLES = r"""
+- name: Say which certificates are missing
+  keyops.lifecycle.key_certificate:
+    keys: "{{ keyops_keys | keyops.lifecycle.by_issuer(keyops_issuer) | map(attribute='certificates') | flatten }}"
+  check_mode: true
+"""
+
+RETURN = r"""
+_value:
+  description: >-
+    The issuers, each with its C(kind), its C(settings), and C(certificates), a list for the option C(keys) of
+    M(keyops.lifecycle.key_certificate).
+  type: list
+  elements: dict
+"""
+
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issuers, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
 def by_issuer(keys: list[dict], issuer: object = None) -> list[dict]:

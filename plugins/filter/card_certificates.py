@@ -6,13 +6,49 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: card_certificates
+short_description: The keys of owners' cards with their certificates
+version_added: 0.1.0
+description:
+  - Returns the keys that are exported into cards, and those that the same cards have made, each with its certificate.
+author: keyops.lifecycle maintainers (@keyops)
+options:
+  _input:
+    description: A list like C(keyops_exports).
+    type: list
+    elements: dict
+    required: true
+  keys:
+    description: A list like C(keyops_keys).
+    type: list
+    elements: dict
+    required: true
+  issuer:
+    description: The issuer of keys that name none, like C(keyops_issuer).
+    type: dict
+"""
+
+EXAMPLES = r"""
+- name: Put the certificates onto the cards
+  keyops.lifecycle.hsm_certificate:
+    keys: "{{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The list for the option C(keys) of M(keyops.lifecycle.hsm_certificate).
+  type: list
+  elements: dict
+"""
+
 from collections.abc import Mapping, Sequence
 
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
 def card_certificates(exports: Sequence[Mapping], keys: Sequence[Mapping], issuer: object = None) -> list[dict]:

@@ -6,9 +6,44 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: delivered_keys
+short_description: The keys that go from a host once their owner has them, as private_key takes them
+version_added: 0.1.0
+description:
+  - Returns an item with C(state=absent) for each exported key.
+  - A signing key that went into a token needs no archive. So it has C(destroy_unarchived=true).
+author: keyops.lifecycle maintainers (@keyops)
+positional: rows
+options:
+  _input:
+    description: A list like C(keyops_exports).
+    type: list
+    elements: dict
+    required: true
+  rows:
+    description: The results of M(keyops.lifecycle.key_export).
+    type: list
+    elements: dict
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Remove what was handed over
+  keyops.lifecycle.private_key:
+    keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(delivered.results) }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The list for the option C(keys) of M(keyops.lifecycle.private_key).
+  type: list
+  elements: dict
+"""
+
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.signing_register import SIGNING_USAGES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SIGNING_USAGES
 
 
 def delivered_keys(exports: Sequence[Mapping], rows: Sequence[Mapping]) -> list[dict]:

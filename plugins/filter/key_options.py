@@ -6,6 +6,48 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: key_options
+short_description: Pick what one module takes from a list like keyops_keys
+version_added: 0.1.0
+description:
+  - Returns the items of the list that concern a module, each with only the options that this module takes.
+  - For V(key_archive) these are the nonsigning keys whose C(archive) is not false, for V(csr) those that have a
+    C(request), for V(key_rotation) (which stands for M(keyops.lifecycle.key_rotation_info) too) those in files.
+author: keyops.lifecycle maintainers (@keyops)
+positional: module, issuer
+options:
+  _input:
+    description: The list of keys.
+    type: list
+    elements: dict
+    required: true
+  module:
+    description: Name of the module.
+    type: str
+    choices:
+      [private_key, private_key_info, key_archive, csr, key_recovery, recovery_request, key_rotation, lost_key_info]
+    required: true
+  issuer:
+    description: >-
+      The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify). For V(key_rotation) a key
+      with an issuer has a certificate, also where its item does not say which.
+    type: dict
+"""
+
+EXAMPLES = r"""
+- name: Generate the keys
+  keyops.lifecycle.private_key:
+    keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key') }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The list for the module's option C(keys).
+  type: list
+  elements: dict
+"""
+
 from collections.abc import Mapping
 
 from ansible.errors import AnsibleFilterError
@@ -16,8 +58,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issuers, typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 #: The option ``keys`` of each module.
 _MODULES: dict[str, dict] = {
@@ -40,7 +83,7 @@ def key_options(keys: list[dict], module: str, issuer: object = None) -> list[di
     """The items of ``keys`` that concern a module, each with only the options that it takes.
 
     Args:
-        issuer: of the keys that name none (plugin_utils/issuers.py). A key with one has a certificate.
+        issuer: of the keys that name none (plugin_utils/_certificates/issuers.py). A key with one has a certificate.
 
     Raises:
         AnsibleFilterError: for another module, items that are no dictionaries, or members that no module takes.

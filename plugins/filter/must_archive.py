@@ -6,12 +6,47 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: must_archive
+short_description: Pick the keys that a policy wants archived
+version_added: 0.1.0
+description:
+  - Returns the items of a list like C(keyops_keys) whose usage has the rule C(archive=required) in the policy, unless
+    that rule is not enforced.
+  - The role C(provision) refuses to generate such a key when nobody would archive it.
+author: keyops.lifecycle maintainers (@keyops)
+positional: policy
+options:
+  _input:
+    description: The list of keys.
+    type: list
+    elements: dict
+    required: true
+  policy:
+    description: The policy, as in M(keyops.lifecycle.private_key).
+    type: raw
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Say which keys must have an archive
+  ansible.builtin.debug:
+    msg: "{{ keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key') }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The items, as they are.
+  type: list
+  elements: dict
+"""
+
 from collections.abc import Mapping
 
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
 
 def must_archive(keys: list[dict], policy: object) -> list[dict]:
@@ -21,7 +56,7 @@ def must_archive(keys: list[dict], policy: object) -> list[dict]:
         AnsibleFilterError: the policy has mistakes, or the list has something else than dictionaries.
     """
     # Not at the top: Ansible loads all filters of a collection with the first, and few plays have a policy.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
     try:
         rules = policy_loading.load_policy(policy).rules

@@ -9,6 +9,50 @@ Only key references, key IDs and outcomes are read, so no option and no secret c
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: run_summary
+short_description: What the roles did, by key
+version_added: 0.1.0
+description:
+  - Returns a line for each of up to ten keys, then the number of the others. Keys that need attention come first.
+author: keyops.lifecycle maintainers (@keyops)
+positional: hostvars, steps, check_mode
+options:
+  _input:
+    description: The names of the hosts.
+    type: list
+    elements: str
+    required: true
+  hostvars:
+    description: The variable C(hostvars), which has the results that the roles registered.
+    type: dict
+    required: true
+  steps:
+    description: The work to report.
+    type: list
+    elements: str
+    choices: [provision, archive, rotate, deliver, request, approve, recover, decrypt]
+    required: true
+  check_mode:
+    description: Whether the results are predictions.
+    type: bool
+    default: false
+"""
+
+EXAMPLES = r"""
+- name: Summarize by key
+  ansible.builtin.debug:
+    msg: "{{ ansible_play_hosts_all | keyops.lifecycle.run_summary(hostvars, ['provision'], ansible_check_mode) }}"
+  run_once: true
+"""
+
+RETURN = r"""
+_value:
+  description: The lines.
+  type: list
+  elements: str
+"""
+
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
@@ -70,12 +114,12 @@ def _read_failure(variables: Mapping, name: str) -> Iterator[_Outcome]:
 
 
 def _read_provision(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
-    yield from _read_failure(variables, "keyops_provisioned")
+    yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
-        yield from _read_result(variables.get("keyops_provisioned", {}), part, verb)
-    yield from _read_failure(variables, "keyops_certificates")
-    certified = set(variables.get("keyops_certified", ()))
-    for row in _list_rows(variables, "keyops_certificates"):
+        yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
+    yield from _read_failure(variables, "__keyops_certificates")
+    certified = set(variables.get("__keyops_certified", ()))
+    for row in _list_rows(variables, "__keyops_certificates"):
         if row["changed"]:
             done = check_mode or row["key"] in certified
             yield _Outcome(row, "certified" if done else "NOT certified", not done)
@@ -83,8 +127,8 @@ def _read_provision(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
 
 def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "keyops_rotation")
-    switched = {row["key"]: row for row in _list_rows(variables, "keyops_switch")}
-    removed = {row["key"] for row in _list_rows(variables, "keyops_removed") if row["changed"]}
+    switched = {row["key"]: row for row in _list_rows(variables, "__keyops_switch")}
+    removed = {row["key"] for row in _list_rows(variables, "__keyops_removed") if row["changed"]}
     for row in _list_rows(variables, "keyops_rotation"):
         yield from (_Outcome(old, "removed") for old in row["old"] if old["key"] in removed)
         after = switched.get(row["key"], {})
@@ -101,13 +145,13 @@ def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
 
 
 def _read_deliver(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
-    yield from _read_failure(variables, "keyops_delivered")
-    for row in _list_rows(variables, "keyops_delivered"):
+    yield from _read_failure(variables, "__keyops_delivered")
+    for row in _list_rows(variables, "__keyops_delivered"):
         if row["changed"]:
             verb = "given new permissions in" if row["action"] == "adjusted" else "exported to"
             yield from (_Outcome(key, f"{verb} {row['dest']}") for key in row["keys"])
-    yield from _read_result(variables, "keyops_cards", "given its certificate")
-    yield from _read_result(variables, "keyops_cleared")
+    yield from _read_result(variables, "__keyops_cards", "given its certificate")
+    yield from _read_result(variables, "__keyops_cleared")
 
 
 def _read_request(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
@@ -116,25 +160,25 @@ def _read_request(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
 
 
 def _read_approve(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
-    for row in _list_rows(variables, "keyops_approval"):
+    for row in _list_rows(variables, "__keyops_approval"):
         yield _Outcome(row, "approved" if row["groups"] else "NOT approved", not row["groups"])
 
 
 def _read_decrypt(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
-    yield from _read_failure(variables, "keyops_data_recovered")
-    used = [row.get("key_ids") or {} for row in _list_rows(variables, "keyops_data_recovered")]
+    yield from _read_failure(variables, "__keyops_data_recovered")
+    used = [row.get("key_ids") or {} for row in _list_rows(variables, "__keyops_data_recovered")]
     for key_id in sorted(set().union(*used)):
         yield _Outcome({"key_id": key_id}, f"used to decrypt {sum(each.get(key_id, 0) for each in used)} item(s)")
 
 
 _STEPS: dict[str, Callable[[Mapping, bool], Iterator[_Outcome]]] = {
     "provision": _read_provision,
-    "archive": lambda variables, _check_mode: _read_result(variables, "keyops_archived", "archived"),
+    "archive": lambda variables, _check_mode: _read_result(variables, "__keyops_archived", "archived"),
     "rotate": _read_rotate,
     "deliver": _read_deliver,
     "request": _read_request,
     "approve": _read_approve,
-    "recover": lambda variables, _check_mode: _read_result(variables, "keyops_recovery", "recovered"),
+    "recover": lambda variables, _check_mode: _read_result(variables, "__keyops_recovery", "recovered"),
     "decrypt": _read_decrypt,
 }
 

@@ -6,6 +6,41 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: sources_below
+short_description: The sources of data_recovery, whose destinations are below a folder
+version_added: 0.1.0
+description:
+  - Returns the sources. Their C(dest), which is relative, is now below the folder.
+author: keyops.lifecycle maintainers (@keyops)
+positional: folder
+options:
+  _input:
+    description: A list like C(keyops_data_sources).
+    type: list
+    elements: dict
+    required: true
+  folder:
+    description: Path of the folder.
+    type: str
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Decrypt into one folder
+  keyops.lifecycle.data_recovery:
+    sources: "{{ keyops_data_sources | keyops.lifecycle.sources_below('/srv/case-4712') }}"
+    keys:
+      - key: /etc/keyops/mail.key
+"""
+
+RETURN = r"""
+_value:
+  description: The list for the option C(sources) of M(keyops.lifecycle.data_recovery).
+  type: list
+  elements: dict
+"""
+
 from collections.abc import Mapping, Sequence
 
 

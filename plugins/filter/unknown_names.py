@@ -6,9 +6,43 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: unknown_names
+short_description: The names that do not exist, each with its nearest match
+version_added: 0.1.0
+description:
+  - Returns text for an error message about mistyped hosts, paths or IDs.
+author: keyops.lifecycle maintainers (@keyops)
+positional: known
+options:
+  _input:
+    description: The names that the user gave.
+    type: list
+    elements: str
+    required: true
+  known:
+    description: The names that exist.
+    type: list
+    elements: str
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Show mistyped hosts
+  ansible.builtin.debug:
+    msg: "{{ ['mial1'] | keyops.lifecycle.unknown_names(groups['all']) }}"
+"""
+
+RETURN = r"""
+_value:
+  description: One item for each unknown name.
+  type: list
+  elements: str
+"""
+
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
 def unknown_names(typed: Iterable[object], known: Iterable[object]) -> list[str]:

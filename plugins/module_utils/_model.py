@@ -36,7 +36,7 @@ class PrivateKey:
     Attributes:
         pkcs8: DER PrivateKeyInfo, version 0 ("v1", RFC 5208), with the usage attribute when the usage is bound.
         facts: its public facts.
-        signing_proof: a new signing key's own statement that it was made to sign (_keys/signing_proof.py), or None.
+        signing_proof: a new signing key's own statement that it was made to sign (signing_proof.py), or None.
     """
 
     pkcs8: bytes = field(repr=False)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _importing
 
-_importing.compile_less(getattr(__spec__, "loader", None))  # modules and actions import this file before all others
+_importing.compile_less(getattr(__spec__, "loader", None))  # modules import this file before all others
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES
 
@@ -46,7 +46,7 @@ POLICY: dict = {"policy": {"type": "raw"}}
 
 STATE_DIR = {"state_dir": {"type": "path"}}
 
-#: A folder on the controller; see process/request_files.py.
+#: A folder on the controller; see _approvals/request_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 
 RECOVERY_GROUPS: dict = {

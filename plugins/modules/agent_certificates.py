@@ -18,16 +18,6 @@ description:
   - The role P(keyops.lifecycle.agent#role) uses this module. It exists because other ways to pass a passphrase to a
     program show it to callbacks and debugging output.
 options:
-  signing_key:
-    description: Key reference of the agent's signing key, a path or a C(pkcs11:) URI.
-    type: str
-    required: true
-  signing_key_passphrase:
-    description: Passphrase of O(signing_key) in a file.
-    type: str
-  signing_key_pin:
-    description: User PIN of the token (the smart card) that O(signing_key) is on. It is tried once.
-    type: str
   signing_request:
     description: Path of the certificate request of the signing key.
     type: path
@@ -78,12 +68,10 @@ options:
     type: int
     default: 1095
 extends_documentation_fragment:
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.step
-attributes:
-  diff_mode:
-    description: Returns no difference.
-    support: none
 seealso:
   - module: keyops.lifecycle.csr
   - module: keyops.lifecycle.recovery_approval

@@ -36,14 +36,6 @@ options:
     default: ml-kem-768
   signing_key:
     description: Key reference of the agent's signing key, a path or a C(pkcs11:) URI. It signs the certificate.
-    type: str
-    required: true
-  signing_key_passphrase:
-    description: Passphrase of O(signing_key) in a file.
-    type: str
-  signing_key_pin:
-    description: User PIN of the card that O(signing_key) is on. It is tried once.
-    type: str
   signing_certificate:
     description: Path of the agent's signing certificate, whose name the new one gets.
     type: path
@@ -57,12 +49,10 @@ options:
     type: bool
     default: true
 extends_documentation_fragment:
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.step
-attributes:
-  diff_mode:
-    description: Returns no difference.
-    support: none
 seealso:
   - module: keyops.lifecycle.agent_certificates
   - module: keyops.lifecycle.recovery_approval

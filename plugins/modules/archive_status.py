@@ -22,9 +22,6 @@ options:
     description:
       - The recovery groups of all hosts as they are configured today, in the form that M(keyops.lifecycle.key_archive)
         takes. Required if the vault has archived keys.
-    type: list
-    elements: dict
-    default: []
   find:
     description:
       - Show the keys with this owner, host, e-mail address, certificate serial number, SHA-1 or SHA-256 thumbprint, or
@@ -36,9 +33,9 @@ options:
         matches O(find). Only an earlier status file is replaced.
     type: path
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.fleet_audit
   - module: keyops.lifecycle.key_archive_info

@@ -27,13 +27,12 @@ description:
     their request and states that the owner has the key (RFC 9883), see O(keys[].possession). Or issue their
     certificates from the public key alone, which M(keyops.lifecycle.private_key_info) returns.
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.csr
-  - keyops.lifecycle.policy
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.private_key
   - module: keyops.lifecycle.key_archive

@@ -170,12 +170,11 @@ options:
         type: str
         required: true
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.state
-  - keyops.lifecycle.agent_files
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 attributes:
   check_mode:
     description: Decrypts everything and writes nothing, so it reports what can be opened.

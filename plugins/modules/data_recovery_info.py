@@ -35,10 +35,10 @@ options:
             RV(results[].summary) with the one in the event log.
         type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.data_recovery
 author:

@@ -24,16 +24,6 @@ options:
     description: Name of the agent in its recovery groups.
     type: str
     required: true
-  signing_key:
-    description: Key reference of the agent's signing key on this machine, a path or a C(pkcs11:) URI.
-    type: str
-    required: true
-  signing_key_passphrase:
-    description: Passphrase of O(signing_key) in a file.
-    type: str
-  signing_key_pin:
-    description: User PIN of the smart card that O(signing_key) is on. It is tried once.
-    type: str
   post_quantum_key:
     description: >-
       Path of the agent's ML-KEM key, for the purpose V(protect). The default is C(post-quantum.key) in the folder of
@@ -43,10 +33,10 @@ options:
     description: Passphrase of O(post_quantum_key). The default is O(signing_key_passphrase).
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.decision_request
   - module: keyops.lifecycle.key_destruction

@@ -52,9 +52,8 @@ options:
     type: str
     required: true
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.decision_approval
   - module: keyops.lifecycle.key_destruction

@@ -24,10 +24,9 @@ options:
     type: str
     required: true
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.escrow_deposit
   - module: keyops.lifecycle.deposit_verification

@@ -32,9 +32,8 @@ options:
     description: Passphrase of O(signing_key).
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.escrow_deposit
   - module: keyops.lifecycle.deposit_receipt

@@ -34,10 +34,9 @@ options:
     description: Passphrase of O(signing_key).
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.deposit_verification
   - module: keyops.lifecycle.deposit_receipt

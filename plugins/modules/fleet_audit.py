@@ -106,18 +106,6 @@ options:
   expected_heads:
     description:
       - Heads that the event log had before, such as the last audit's. The receipts of the hosts have more.
-    type: list
-    elements: dict
-    default: []
-    suboptions:
-      number:
-        description: Number of the event.
-        type: int
-        required: true
-      digest:
-        description: SHA-256 digest of the event.
-        type: str
-        required: true
   known_log_problems:
     description: Marks of problems with the log that are explained, from M(keyops.lifecycle.lifecycle_log_info).
     type: list
@@ -157,10 +145,10 @@ options:
         with large results. Every run writes, so every run is a change. Check mode writes nothing.
     type: path
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.expected_heads
   - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 attributes:
   diff_mode:
     description: RV(audit.responses) has freezes and alarms.

@@ -38,22 +38,11 @@ options:
     description: Name of the agent in its recovery groups.
     type: str
     required: true
-  signing_key:
-    description: Key reference of the agent's signing key on this machine, a path or a C(pkcs11:) URI.
-    type: str
-    required: true
-  signing_key_passphrase:
-    description: Passphrase of O(signing_key) in a file.
-    type: str
-  signing_key_pin:
-    description: >-
-      User PIN of the smart card that O(signing_key) is on, unless C(pin-source) is in the URI. It is tried once.
-    type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_archive_info
   - module: keyops.lifecycle.recovery_approval

@@ -30,10 +30,9 @@ options:
     description: Name of the recovery group that has got new shares. O(recovery_groups) has it as it is to be.
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.share_handover
   - module: keyops.lifecycle.share_takeover

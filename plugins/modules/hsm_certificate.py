@@ -35,13 +35,10 @@ options:
         type: path
         required: true
 extends_documentation_fragment:
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
-attributes:
-  diff_mode:
-    description: Returns no difference.
-    support: none
 seealso:
   - module: keyops.lifecycle.key_certificate
   - module: keyops.lifecycle.key_export

@@ -45,9 +45,10 @@ options:
         type: bool
         default: false
 extends_documentation_fragment:
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.attributes
 requirements:
   - python-pkcs11 >= 0.9
 seealso:

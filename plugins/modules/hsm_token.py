@@ -61,9 +61,9 @@ options:
         description: The serial number of the token whose objects may be lost for good with O(tokens[].reinitialize).
         type: str
 extends_documentation_fragment:
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
 requirements:
   - python-pkcs11 >= 0.9
 attributes:

@@ -29,8 +29,8 @@ options:
     elements: str
     default: []
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
   - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
 author:
   - keyops.lifecycle maintainers (@keyops)
 """

@@ -23,14 +23,13 @@ description:
   - The host keeps a receipt. M(keyops.lifecycle.csr) and M(keyops.lifecycle.private_key) ask for it before a key is
     certified, replaced or removed.
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.key_archive
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.recovery_groups
-  - keyops.lifecycle.policy
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_archive_info
   - module: keyops.lifecycle.recovery_request

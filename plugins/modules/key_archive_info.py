@@ -46,10 +46,9 @@ options:
       go on with them.
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_archive
   - module: keyops.lifecycle.recovery_request

@@ -110,11 +110,10 @@ options:
             type: bool
             default: false
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.policy
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.csr
   - module: keyops.lifecycle.signed_certificates

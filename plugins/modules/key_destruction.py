@@ -35,23 +35,8 @@ options:
     default: destroy
   expected_heads:
     description: Heads that the event log must have, in addition to those that this controller remembers.
-    type: list
-    elements: dict
-    default: []
-    suboptions:
-      number:
-        description: Number of the event.
-        type: int
-        required: true
-      digest:
-        description: Its digest.
-        type: str
-        required: true
   recovery_groups:
     description: Today's recovery groups. With O(purpose=protect), proofs of agents listed in C(lost) do not count.
-    type: list
-    elements: dict
-    default: []
   certificate:
     description:
       - Absolute path on the controller for a signed certificate of destruction. It names the destroyed keys, the
@@ -65,9 +50,10 @@ options:
     description: Passphrase of O(signing_key).
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.expected_heads
+  - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.decision_request
   - module: keyops.lifecycle.decision_approval

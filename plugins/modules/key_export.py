@@ -186,12 +186,11 @@ options:
     description: The person or service that the keys belong to. Needed for O(exports[].password_to.vault).
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.policy
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 notes:
   - A file that this host cannot open again (generated password, encrypted envelope) is recognised by its digest, which
     is kept in O(state_dir) with public facts. To get a new password, remove the file first.

@@ -32,10 +32,10 @@ options:
         elements: str
         required: true
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_export
 author:

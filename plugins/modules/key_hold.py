@@ -34,9 +34,8 @@ options:
     description: The approved decision. Needed with O(state=absent).
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.decision_request
   - module: keyops.lifecycle.decision_approval

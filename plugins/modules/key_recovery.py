@@ -100,12 +100,11 @@ options:
         description: Group of the files.
         type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.state
-  - keyops.lifecycle.agent_files
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.recovery_request
   - module: keyops.lifecycle.recovery_approval

@@ -40,13 +40,12 @@ options:
     choices: [switched, announced]
     default: switched
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.policy
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.rotation
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_rotation_info
   - module: keyops.lifecycle.private_key

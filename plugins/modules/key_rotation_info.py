@@ -43,14 +43,13 @@ options:
         that it stays for good.
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.policy
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.rotation
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_rotation
 author:

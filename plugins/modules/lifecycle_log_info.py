@@ -17,20 +17,6 @@ description:
     log whose end was cut off. Use O(expected_heads) for that. Receipts and approvals have heads, and you can keep
     RV(head) of earlier runs elsewhere.
 options:
-  expected_heads:
-    description: Earlier heads of the log. It must still have each of them.
-    type: list
-    elements: dict
-    default: []
-    suboptions:
-      number:
-        description: Number of the event.
-        type: int
-        required: true
-      digest:
-        description: SHA-256 digest of the event.
-        type: str
-        required: true
   signing_certificates:
     description:
       - Certificates of those who sign events, as PEM texts. A signed event must verify with one of them. Expired
@@ -57,10 +43,10 @@ options:
     type: bool
     default: false
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.expected_heads
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_archive_info
 author:

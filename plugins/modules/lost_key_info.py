@@ -48,12 +48,11 @@ options:
         description: User PIN of the token. It is tried once.
         type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_archive_info
   - module: keyops.lifecycle.recovery_request

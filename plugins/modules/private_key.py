@@ -24,13 +24,12 @@ description:
     login for each token.
   - Signing keys are entered in the signing register of the O(vault) on every run. Such a key can never be archived.
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.policy
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.private_key
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 attributes:
   idempotent:
     description: A second run with the same options changes nothing, except with O(keys[].regenerate=always).

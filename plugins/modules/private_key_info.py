@@ -155,9 +155,10 @@ options:
     elements: path
     default: []
 extends_documentation_fragment:
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes.info
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.private_key
   - module: keyops.lifecycle.key_archive

@@ -43,8 +43,8 @@ options:
         description: The group. Without it, the group stays.
         type: str
 extends_documentation_fragment:
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.step
 seealso:
   - module: keyops.lifecycle.fleet_audit
 author:

@@ -19,16 +19,15 @@ description:
   - Where an archived key is lost, the other keys are done before the task fails with RV(error_class=KeyLost).
     Any other failure ends the task at once, and what is behind it is not done.
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.policy
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.provisioned_keys
   - keyops.lifecycle.provisioned_keys.archive
   - keyops.lifecycle.provisioned_keys.request
   - keyops.lifecycle.recovery_groups
-  - keyops.lifecycle.state
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 attributes:
   idempotent:
     description: A second run with the same options changes nothing, except with O(generate[].regenerate=always).

@@ -36,11 +36,11 @@ options:
     type: bool
     default: false
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.own_agent
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.recovery_request
   - module: keyops.lifecycle.key_recovery

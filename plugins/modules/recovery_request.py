@@ -59,25 +59,17 @@ options:
     description: >-
       Key reference of the requester's signing key on this host: a file, or a key on a smart card or another token,
       which then signs the request. It must not be the key of a recovery agent, nor on the token that the keys go to.
-    type: str
-    required: true
-  signing_key_passphrase:
-    description: Passphrase of O(signing_key) in a file.
-    type: str
-  signing_key_pin:
-    description: User PIN of the token that O(signing_key) is on, unless C(pin-source) is in the URI. It is tried once.
-    type: str
   signing_certificate:
     description: The requester's certificate, as PEM text or as an absolute path on this host.
     type: str
     required: true
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
-  - keyops.lifecycle.state
-  - keyops.lifecycle.agent_files
-  - keyops.lifecycle.step
+  - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.recovery_approval
   - module: keyops.lifecycle.key_recovery

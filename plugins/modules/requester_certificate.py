@@ -33,12 +33,9 @@ options:
     type: str
     required: true
 extends_documentation_fragment:
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.step
-attributes:
-  diff_mode:
-    description: Returns no difference.
-    support: none
 seealso:
   - module: keyops.lifecycle.recovery_request
 author:

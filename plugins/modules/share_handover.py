@@ -21,12 +21,12 @@ description:
     M(keyops.lifecycle.handover_completion). A second run hands over only what is missing.
   - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.own_agent
-  - keyops.lifecycle.step
-  - keyops.lifecycle.successor
+  - keyops.lifecycle.recovery_groups.successor
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.share_takeover
   - module: keyops.lifecycle.handover_completion

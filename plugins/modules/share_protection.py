@@ -19,10 +19,9 @@ description:
     V(protect) of M(keyops.lifecycle.decision_request).
   - With a vault server it takes the credential of the duty C(migrator).
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.agent_post_quantum_key
   - module: keyops.lifecycle.key_destruction

@@ -85,12 +85,12 @@ options:
     type: int
     default: 2
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.own_agent
-  - keyops.lifecycle.step
-  - keyops.lifecycle.successor.optional
+  - keyops.lifecycle.recovery_groups.optional_successor
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.share_handover
   - module: keyops.lifecycle.share_takeover

@@ -27,11 +27,11 @@ options:
     description: Name of the recovery group that has got new shares.
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
+  - keyops.lifecycle.options.signing_key
+  - keyops.lifecycle.options.step
   - keyops.lifecycle.own_agent
-  - keyops.lifecycle.step
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.share_handover
   - module: keyops.lifecycle.handover_completion

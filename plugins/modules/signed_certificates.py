@@ -53,12 +53,10 @@ options:
     elements: str
     default: []
 extends_documentation_fragment:
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
-  - keyops.lifecycle.step
 attributes:
-  diff_mode:
-    description: Returns no difference.
-    support: none
   idempotent:
     description: Each run signs new certificates.
     support: none

@@ -36,13 +36,10 @@ options:
     description: Days for which the certificates are valid. The engine's role has the default and the limit.
     type: int
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes.no_diff
+  - keyops.lifecycle.attributes
 attributes:
-  diff_mode:
-    description: Returns no difference.
-    support: none
   idempotent:
     description: Each run has new certificates issued.
     support: none

@@ -29,10 +29,9 @@ options:
         that were lost, so keys can be destroyed again. Merge a newer copy, or place lost holds again, first.
     type: str
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.handover_completion
   - module: keyops.lifecycle.key_destruction

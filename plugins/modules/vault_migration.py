@@ -27,8 +27,8 @@ description:
     destroyed objects.
 options: {}
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
   - keyops.lifecycle.vault.migration
+  - keyops.lifecycle.attributes
 attributes:
   diff_mode:
     description: RV(results) counts what was or would be copied. There is no other difference.

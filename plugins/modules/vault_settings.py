@@ -81,9 +81,8 @@ options:
     type: bool
     default: false
 extends_documentation_fragment:
-  - keyops.lifecycle.attributes
-  - keyops.lifecycle.attributes.vault_group
   - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
 author:
   - keyops.lifecycle maintainers (@keyops)
 """

@@ -6,13 +6,45 @@
 
 from __future__ import annotations
 
+DOCUMENTATION = r"""
+name: archivable
+short_description: Whether a key can be archived
+version_added: 0.1.0
+description:
+  - Is true for keys that decrypt or agree on keys, and false for keys that sign, of unknown usage, of several usages,
+    or of an algorithm that cannot have the usage.
+  - It judges what it is given. M(keyops.lifecycle.key_archive) looks at all the evidence, and may refuse the key.
+author: keyops.lifecycle maintainers (@keyops)
+options:
+  _input:
+    description:
+      - A usage, or a dictionary with C(usage) and perhaps C(algorithm), such as an item of C(keyops_keys) or of the
+        results of M(keyops.lifecycle.private_key).
+      - In an item of the results of M(keyops.lifecycle.private_key_info), its C(archivable) decides, for which the
+        host's evidence was looked at.
+    type: raw
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Say which keys will have no archive
+  ansible.builtin.debug:
+    msg: "{{ keyops_keys | reject('keyops.lifecycle.archivable') | map(attribute='key') }}"
+"""
+
+RETURN = r"""
+_value:
+  description: Whether it can be archived.
+  type: bool
+"""
+
 from collections.abc import Mapping
 
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, usages_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
 
 def archivable(value: object) -> bool:

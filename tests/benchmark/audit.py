@@ -30,19 +30,19 @@ import goals
 import report_data
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     all_findings,
     audit_outcome,
     gathered_facts,
     weak_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Moment, VaultSeen
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.collector import pause_collector
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report import audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.audit_metrics import render_metrics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.audit_sarif import build_sarif
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.report_page import render_page
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
 
 _HOSTS, _SAMPLE = 500, 500
 #: CPU seconds of all parts together, and MB of the judging process.
@@ -85,7 +85,7 @@ def _judge(folder: str, keys: int) -> tuple[float, float]:
     clock.tell(f"judging: {len(judgement.findings)} findings")
     built = audit_outcome.build_outcome(hosts, VaultSeen(), wanted, judgement, [])
     clock.tell("the outcome")
-    del hosts, judgement  # as when fleet_judgement.py has returned
+    del hosts, judgement  # as when fleet_audit.py has returned
     audit_files.write_files(audit_files.make_outcome_files(folder, built, None))
     clock.tell("its files")
     return clock.finish()

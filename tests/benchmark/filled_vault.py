@@ -17,8 +17,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups, seal_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 HOSTS = 100
 _DER = serialization.Encoding.DER
@@ -35,9 +36,9 @@ def fill(scene: story.Scene, keys: int) -> None:
                 owner = f"user{number}@example.com"
                 key, certificate = _generate(owner, ca)
                 sealed = seal_key.seal(key, "key_agreement", owner, recovery_groups)
-                objects.update(records.objects_of(sealed))
+                objects.update(new_archives.objects_of(sealed))
                 about = {"host": host, "place": f"/etc/ssl/private/{number}.pem", "certificates": [certificate]}
-                new.append(records.record_of(sealed, key.facts, **about))
+                new.append(new_archives.record_of(sealed, key.facts, **about))
             vault.create(objects)
             archived = [(key_id, "record 1") for key_id in records.add_many(vault, new)]
             event_log.append(vault, action="archive", outcome="success", actor="ops", host=host, keys=archived)

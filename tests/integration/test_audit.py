@@ -17,9 +17,10 @@ import pytest
 from planted_fleet import CHECKOUT, Planted, command, on_host
 from prometheus_client.parser import text_string_to_metric_families
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 AUDIT = "keyops.lifecycle.audit"
 

@@ -28,8 +28,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups, seal_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault import sqlite, sqlite_file
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite, sqlite_file
 
 CURVES = {"p256": "P-256", "p384": "P-384", "p521": "P-521"}
 
@@ -100,8 +100,10 @@ def _story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
         story.key_ids[kind] = facts.key_id
         for _revision in (1, 2):
             sealed = seal_key.seal(PrivateKey(content, facts), usage, "Zoë's mail", recovery_groups)
-            vault.create(records.objects_of(sealed))
-            records.add(vault, records.record_of(sealed, facts, host="mail1", place="/etc/ssl/private/mail.pem"))
+            vault.create(new_archives.objects_of(sealed))
+            story.add_record(
+                vault, new_archives.record_of(sealed, facts, host="mail1", place="/etc/ssl/private/mail.pem")
+            )
     # Not closed: a vault that is in use has its newest rows in the write-ahead log.
     story.opened = vault
     yield story

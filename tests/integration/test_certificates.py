@@ -27,9 +27,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     VaultForbidden,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.server_options import read_server_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGE, ROTATION = DOCS / "certificates.md", DOCS / "rotation.md"

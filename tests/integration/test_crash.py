@@ -32,7 +32,7 @@ from outside import HostFolder
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 
 @dataclass(frozen=True)

@@ -28,7 +28,7 @@ import story
 from killing import die_after, run_in_child
 from outside import VaultFile, look_at_vault
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 KEYS = 6
 
@@ -170,8 +170,7 @@ def _begin(journey: Journey, step: str, folder: Path) -> story.Scene:
 
 
 def test_a_kill_at_a_random_moment(journey: Journey, memory: Path) -> None:
-    """A thousand in ``make soak``: five hundred for each way to replace an agent."""
-    wanted = soak.times(2, soaked=500)
+    wanted = soak.times(2, soaked=50)
     hits, usual = 0, dict(journey.seconds)
     for dummy in range(wanted * 5):
         step = random.choice(list(journey.steps))

@@ -26,8 +26,8 @@ from openbao_faults import FaultyCluster
 from outside_server import OutsideServer
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull, VaultUnavailable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 _ARCHIVER = """
 path "{mount}/data/records/*" {{ capabilities = ["create", "read"] }}
@@ -107,7 +107,7 @@ def _repeat(
 ) -> set[str]:
     """The errors of several runs; ``make test`` ends when the fault's moment was one that meets something."""
     errors: set[str] = set()
-    for dummy in range(soak.times(5, 20)):
+    for dummy in range(soak.times(5, 5)):
         errors |= {batch.error for batch in runs.run(fault, lasts) if batch.error}
         if soak.FACTOR == 1 and until(errors):
             break

@@ -22,7 +22,7 @@ from local_play import CHECKOUT, task
 from openbao_faults import FaultyCluster
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 _POLICY = 'path "keyops/*" { capabilities = ["create", "read", "list"] }'
 _WORKERS = 6

@@ -25,12 +25,13 @@ from openbao_cluster import Cluster
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultsDiffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import confirmed_archives, event_log, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.process import vault_migration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.named import NamedVault, place_of
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.openbao import OpenBaoVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import vault_migration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, place_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 

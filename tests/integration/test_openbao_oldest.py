@@ -16,7 +16,7 @@ from openbao_duties import Server
 from outside import key_id
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 @pytest.fixture(name="scene", scope="module")

@@ -15,7 +15,7 @@ import story
 from local_play import Controller, changes
 from outside import key_id
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 class Site:

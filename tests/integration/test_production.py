@@ -19,8 +19,8 @@ import pytest
 from openbao_cluster import Cluster, Node, wait
 from privileges import run_role
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 PAGE = (DOCS / "production.md").read_text()

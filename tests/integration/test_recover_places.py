@@ -15,7 +15,7 @@ import story
 from local_play import Controller
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 @pytest.fixture(name="scene", scope="module")

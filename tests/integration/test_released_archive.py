@@ -18,7 +18,7 @@ import pytest
 import soak
 import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 RELEASED = Path(__file__).parents[1] / "released"
 KINDS = ("encryption", "signing", "wrapping")

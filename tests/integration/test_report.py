@@ -16,7 +16,7 @@ import pytest
 import report_data
 from browser import Browser
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.report.report_page import render_page
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
 
 PICTURES = Path(__file__).resolve().parents[2] / ".build" / "report"
 OUTCOME, HISTORY = report_data.rendered(hosts=8, keys=160)

@@ -16,8 +16,9 @@ import local_play
 import token_host
 import tokens
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import event_log, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 def _named(task: dict, name: str) -> dict:

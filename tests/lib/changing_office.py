@@ -9,9 +9,9 @@ from __future__ import annotations
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handed_messages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 class Office:

@@ -27,7 +27,7 @@ _KINDS = ("filter", "lookup", "test", "callback")
 #: Of the collection's own steps, for no play.
 _INTERNAL = {"step", "relay"}
 #: Lists the variables that users set, as that checkout understands them.
-_VARIABLE_NAMES = "plugins/plugin_utils/variable_names.py"
+_VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
 
 
 def describe(checkout: Path) -> dict:
@@ -48,7 +48,7 @@ def describe(checkout: Path) -> dict:
         "plugins": {kind: {name: _module(entry) for name, entry in documented[kind].items()} for kind in _KINDS},
         "roles": {name: _role(entry) for name, entry in documented["role"].items()},
         "playbooks": sorted(path.stem for path in (checkout / "playbooks").glob("[!_]*.yml")),
-        "variables": sorted(runpy.run_path(str(checkout / _VARIABLE_NAMES))["list_settable"]()),
+        "variables": sorted(runpy.run_path(str(next(checkout.glob(_VARIABLE_NAMES))))["list_settable"]()),
         "action_groups": {
             name: sorted([*members, *(old for old, target in renamed.items() if target in members)])
             for name, members in runtime["action_groups"].items()

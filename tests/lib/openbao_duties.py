@@ -12,9 +12,9 @@ import story
 from openbao_cluster import Cluster
 from privileges import run_role
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import handed_messages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 class Server:

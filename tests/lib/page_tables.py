@@ -22,7 +22,7 @@ sys.path.insert(0, str(CHECKOUT / ".build" / "collections"))
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 
 #: A step in the docstring of eligibility.py: number, class, and text with its indented lines.
 _STEP = re.compile(r"^ ?(\d+)\. (\w+): (.+(?:\n {4}.+)*)", re.MULTILINE)

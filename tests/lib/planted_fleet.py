@@ -32,8 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freezes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 FLEET = CHECKOUT / ".build" / "fleet-audit"
@@ -321,9 +321,9 @@ def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> 
         new = _record(key, place, agents)
         shares = {paths.share(agent.agent_id, agent.share): agent.name.encode() for agent in agents}
         vault.create({paths.sealed_key(new.sealed_key): b"sealed" + made.spki(key), **shares})
-        records.add(vault, new)
+        story.add_record(vault, new)
     half_record = _record(half, "host3:/srv/half.key", agents)
-    records.add(vault, half_record)
+    story.add_record(vault, half_record)
     _expect(world, "KL028", "", paths.record(half_record.key_id, 1))
     _expect(world, "KL010", "host3", "/srv/half.key")
     for name, key in (("quorum", quorum), ("half", half)):

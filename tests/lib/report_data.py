@@ -14,14 +14,14 @@ import gathered_facts as made
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
     gathered_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.audit.fleet_facts import Moment, VaultSeen
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy import policy_loading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
 #: What a hostile certificate or file name may hold. Each would set ``window.hacked`` where it ran.
 HOSTILE = (

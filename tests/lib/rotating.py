@@ -17,7 +17,7 @@ from outside import digest, key_id, look_at_vault
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 _PAGE = Path(__file__).resolve().parents[2] / "docs" / "rotation.md"
 _CERTIFY = re.compile(r"`certify\.yml`, .*?```yaml\n(.*?)```", re.DOTALL)

@@ -30,17 +30,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.age
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask, digest_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.controller_task import (
-    ControllerTask,
-    HostFailed,
-    HostReply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.signing_register import SigningKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 _COLLECTION = Path(__file__).parents[2]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
@@ -50,7 +50,8 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Argument spec, host's half and controller's half of a module."""
     flow = "key_rotation" if module == "key_rotation_info" else module
-    names = [f"modules.{module}", f"plugin_utils.process.{module}"]
+    (entry,) = (_COLLECTION / "plugins/plugin_utils").glob(f"*/{module}.py")
+    names = [f"modules.{module}", f"plugin_utils.{entry.parent.name}.{module}"]
     # A module that works on the controller alone has no flow.
     for path in (_COLLECTION / "plugins/module_utils/_flow").glob(f"*/{flow}.py"):
         names.append(f"module_utils._flow.{path.parent.name}.{flow}")
@@ -347,3 +348,8 @@ def make_scene(folder: Path, agents: int = 3) -> Scene:
     scene = Scene(folder)
     scene.agents = [make_agent(folder / "agents", f"agent-{number}", "EC:P-256") for number in range(1, agents + 1)]
     return scene
+
+
+def add_record(vault: Vault, new: Record) -> Record:
+    """Store one revision; returns it with its number."""
+    return records.add_many(vault, [new])[new.key_id]

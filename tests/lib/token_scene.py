@@ -30,8 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key, wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 _MAKE = """
 import base64, json, sys
@@ -233,8 +233,8 @@ def archive_as_another_token(
     blob = _WRAP[wrapping](session_key, content)
     sealed = seal_token_key(wrapped_key.TokenKey(facts, wrapping, blob, keys), "key_agreement", owner, groups)
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False) as vault:
-        vault.create(records.objects_of(sealed))
-        records.add(vault, records.record_of(sealed, facts, host="mail2", place="pkcs11:token=t;object=o"))
+        vault.create(new_archives.objects_of(sealed))
+        story.add_record(vault, new_archives.record_of(sealed, facts, host="mail2", place="pkcs11:token=t;object=o"))
     return public_key
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The contract of every vault backend (plugins/plugin_utils/vault/contract.py).
+"""The contract of every vault backend (plugins/plugin_utils/_vault/contract.py).
 
 A test module makes a class of its own from it, and gives the fixture ``vault``: an open, empty vault.
 """
@@ -12,7 +12,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.vault.contract import CONTENT_LIMIT
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
 
 KEY = "5" * 64
 

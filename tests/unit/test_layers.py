@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import ast
 import functools
+import graphlib
 import os
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import yaml
@@ -53,23 +55,14 @@ MAY_IMPORT = {
     "doc_fragments": {"doc_fragments"},
 }
 MODULES_MAY = ("module_utils._flow", "module_utils._module", "module_utils._options")
-ANSIBLE_MAY = {
-    PLUGINS / "module_utils" / "_module.py",
-    PLUGINS / "plugin_utils" / "ansible_internals.py",
-    PLUGINS / "plugin_utils" / "lifecycle_action.py",
-    PLUGINS / "callback" / "job_statistics.py",
-    PLUGINS / "filter" / "agent_ids.py",
-    PLUGINS / "filter" / "agent_keys.py",
-    PLUGINS / "filter" / "audit_report.py",
-    PLUGINS / "filter" / "by_issuer.py",
-    PLUGINS / "filter" / "card_certificates.py",
-    PLUGINS / "filter" / "key_id.py",
-    PLUGINS / "filter" / "key_options.py",
-    PLUGINS / "filter" / "must_archive.py",
-    PLUGINS / "filter" / "pkcs11_uri.py",
-    PLUGINS / "lookup" / "agents.py",
-    PLUGINS / "test" / "archivable.py",
-}
+ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/", "filter/", "lookup/", "test/")
+
+#: The subjects in plugin_utils. A file imports its own and earlier ones; a module's entry file may import any.
+SUBJECTS = [
+    *("_vault", "_log", "_ansible", "_policy", "_certificates", "_archive", "_approvals", "_membership"),
+    *("_retention", "_escrow", "_copies", "_keys", "_recovery", "_status", "_audit", "_report"),
+]
+MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 
 
 def files() -> list[Path]:
@@ -111,9 +104,54 @@ def check_imports(path: Path) -> None:
             assert RANK[layer] <= RANK[here], f"{path}: {here} may not import {layer}"
 
 
+def imported_files(path: Path) -> set[Path]:
+    names = {candidate for name in own(path) for candidate in (name, name.rpartition(".")[0])}
+    return {file for name in names if (file := PLUGINS / (name.replace(".", "/") + ".py")).exists()}
+
+
+def test_no_import_cycle_even_inside_functions() -> None:
+    order = graphlib.TopologicalSorter({path: imported_files(path) for path in files()}).static_order()
+    assert set(order) == set(files())
+
+
+def below_entry_files() -> list[Path]:
+    return [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if path.stem not in MODULES]
+
+
+def test_subjects_import_earlier_subjects_and_no_entry_file() -> None:
+    root = PLUGINS / "plugin_utils"
+    assert {path.relative_to(root).parts[0] for path in root.rglob("*.py")} == set(SUBJECTS)
+
+    def rank(path: Path) -> int:
+        return SUBJECTS.index(path.relative_to(root).parts[0])
+
+    pairs = [(path, other) for path in below_entry_files() for other in imported_files(path) if root in other.parents]
+    assert [(one.name, other.name) for one, other in pairs if other.stem in MODULES or rank(other) > rank(one)] == []
+
+
+def test_only_entry_files_see_the_task() -> None:
+    """By its type, or as a parameter of that name. ansible_internals has Ansible's own task."""
+    seeing = {
+        path.stem
+        for path in below_entry_files()
+        if any(".controller_task" in name for name in own(path))
+        or any(isinstance(node, ast.arg) and node.arg == "task" for node in ast.walk(ast.parse(path.read_text())))
+    }
+    assert seeing == {"lifecycle_action", "ansible_internals"}
+
+
+def test_only_the_codec_signs_statements() -> None:
+    assert [path.name for path in files() if "dsse.sign(" in path.read_text()] == ["codec.py"]
+
+
+def test_directories_stay_small() -> None:
+    sizes = Counter(str(path.parent.relative_to(PLUGINS)) for path in files())
+    assert {name for name, size in sizes.items() if size > 21} == {"modules", "action"}
+
+
 def test_only_the_thin_layers_see_ansible() -> None:
     seen = {path for path in files() if any(name.split(".")[0] == "ansible" for name in imported(path))}
-    assert not seen - ANSIBLE_MAY
+    assert not [path for path in seen if not str(path.relative_to(PLUGINS)).startswith(ANSIBLE_MAY)]
 
 
 def test_every_layer_is_named_here() -> None:

@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     post_quantum_keys,
     post_quantum_layer_open,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import places, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.recoverability import assessment, survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, survey
 
 ARCHIVES = sorted(Path(__file__).parents[1].glob("released/statements/*.tar.xz"))
 

@@ -19,15 +19,16 @@ ROLES = sorted(path.name for path in (ROOT / "roles").iterdir())
 INTERNAL = {"step", "relay"}
 
 
-def documented(name: str) -> dict:
-    """The module's options with those of its fragments."""
+def documented(name: str, section: str = "options") -> dict:
+    """The module's options or attributes with those of its fragments. As in Ansible, the first value wins."""
     documentation = yaml.safe_load(importlib.import_module(f"{PACKAGE}modules.{name}").DOCUMENTATION)
-    options = dict(documentation.get("options", {}))
+    options = dict(documentation.get(section, {}))
     for fragment in documentation.get("extends_documentation_fragment", []):
         short, _dot, variable = fragment.removeprefix("keyops.lifecycle.").partition(".")
         fragments = importlib.import_module(f"{PACKAGE}doc_fragments.{short}").ModuleDocFragment
         text = getattr(fragments, variable.upper() or "DOCUMENTATION")
-        options.update(yaml.safe_load(text).get("options") or {})
+        for option, entry in yaml.safe_load(text).get(section, {}).items():
+            options[option] = entry | options.get(option, {})
     return options
 
 
@@ -61,6 +62,9 @@ def test_action_groups_hold_exactly_the_modules() -> None:
         name for name in MODULES if "vault" in importlib.import_module(f"{PACKAGE}modules.{name}").ARGUMENT_SPEC
     ]
     assert sorted(groups["vault"]) == with_vault
+    for name in MODULES:
+        membership = documented(name, "attributes")["action_group"]["membership"]
+        assert membership == [f"keyops.lifecycle.{group}" for group in groups if name in groups[group]], name
 
 
 @pytest.mark.parametrize("name", MODULES)

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils.policy.policy_loading import load_policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 
 FOLDER = Path(__file__).resolve().parent.parent / "vectors"
 _ML_KEM = "cryptography.hazmat.primitives.asymmetric.mlkem"

@@ -24,7 +24,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encrypted_marks, unpacked
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.containers import ZIP, is_document
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.archive_marks import ZIP, is_document
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, DataUnsupported
 
 _NOT_READ = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")

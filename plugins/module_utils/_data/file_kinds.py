@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archive_marks, compression
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import (
     containers,
@@ -28,7 +28,7 @@ _USUAL_FIELDS = {b"from", b"to", b"subject", b"date", b"received", b"message-id"
 
 def recognise(begin: bytes) -> str:
     """The kind of a file that begins so, in its compression if it has one; empty when nothing says it."""
-    if containers.begins_archive(begin):
+    if archive_marks.begins_archive(begin):
         return ARCHIVE
     if mail_files.begins_utf16(begin):
         return recognise(mail_files.read_text(begin[: len(begin) // 2 * 2]))

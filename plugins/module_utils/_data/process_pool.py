@@ -9,6 +9,11 @@
 - A private key is never sent anywhere: the processes are forked when the keys are open, and nothing is executed.
 - Keys on a token are used by the one process that has logged in (C_Initialize does not survive a fork).
 - A process that dies ends the work with an error: nothing of it got a name.
+- When the parent dies, even by SIGKILL, its pipes close: an idle worker exits at once, a busy one after its task.
+
+``concurrent.futures.ProcessPoolExecutor`` cannot report every death. Its workers share one pipe for results. When one
+is killed halfway through a large result, as it may be when memory runs out, that pipe stays open and the parent waits
+for the rest for ever, with the keys in its memory (Python 3.9, 3.11 and 3.14). Here each worker has its own pipe.
 """
 
 from __future__ import annotations

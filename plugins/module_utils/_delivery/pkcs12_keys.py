@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs12
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 
 CONTAINER = "pkcs12"

@@ -15,7 +15,8 @@ import secrets
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongPassphrase
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs12_kdf
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12_kdf
 
 HMAC, PBMAC1 = "hmac", "pbmac1"
 #: Java's old default was 100,000, ours is 600,000.

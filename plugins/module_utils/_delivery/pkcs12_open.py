@@ -5,7 +5,7 @@
 """PKCS#12 read whole with its password, whoever wrote it: what keys and certificates are in it, and how it is
 protected.
 
-Unlike the search of a host (_keys/pkcs12.py), this wants everything: a MAC must fit, and nothing may stay closed. No
+Unlike the search of a host (pkcs12.py), this wants everything: a MAC must fit, and nothing may stay closed. No
 part is opened before the MAC has shown that whoever made the file knew the password; without one, the time is bounded.
 What is read here only for old files (RC2 and RC4) is left to cryptography, after its work was found to be bounded.
 """
@@ -30,7 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
     note_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, pem, pkcs8, pkcs12
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, pem, pkcs8
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 
 try:

@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import TRIPLE_DES, Profile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, old_ciphers, pbes2, pkcs12_kdf
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_kdf
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 
 try:

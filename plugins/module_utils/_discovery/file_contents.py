@@ -30,7 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_
     read_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, keystore, pem, putty
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore, putty
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import embedded
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import HEAD_SIZE
 

@@ -15,7 +15,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_
     read_public_facts,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, keystore, pkcs12, putty
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore, pkcs12, putty
 
 
 def read_pkcs12_file(data: bytes) -> list[FoundKey]:

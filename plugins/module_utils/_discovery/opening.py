@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, pkcs12
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
 
 def open_closed_key(key: FoundKey, passphrases: Sequence[str], deadline: float) -> Contents:

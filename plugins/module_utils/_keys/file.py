@@ -53,7 +53,7 @@ def facts_of(data: bytes, passphrase: str | None = None, compare: bool = False) 
         source = _recognize(data)
         if source.container == "openssh":
             # Not at the top: most keys are in other formats.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import openssh
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
             public_key = openssh.read_public_half(source.content)
             return _make_facts(public_key, identity.algorithm_of(public_key), None, "openssh")
@@ -114,7 +114,7 @@ def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
     if passphrase is None:
         return pem.write("PRIVATE KEY", pkcs8_key)
     # Not at the top: many keys have no passphrase.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pbes2
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 
     return pem.write("ENCRYPTED PRIVATE KEY", pbes2.encrypt(pkcs8_key, passphrase))
 
@@ -173,7 +173,7 @@ def _recognize(data: bytes) -> _Source:
     block = pem.read_private_key_block(data)
     if block.label == "OPENSSH PRIVATE KEY":
         # Not at the top: see above.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import openssh
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
         return _Source("openssh", openssh.is_encrypted(block.content), block.content, block)
     if block.encrypted:
@@ -218,11 +218,11 @@ def _open(source: _Source, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
         return pkcs8.parse(source.content)
     if source.container == "traditional" and not source.encrypted:
         # Not at the top: new keys are PKCS#8.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import traditional
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import traditional
 
         return traditional.parse(source.content)
     # Not at the top: many keys have no passphrase.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_opening
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_opening
 
     if source.container == "encrypted-pkcs8":
         return key_opening.open_pkcs8(source.content, passphrase or "")

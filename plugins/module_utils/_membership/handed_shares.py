@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_seal, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare

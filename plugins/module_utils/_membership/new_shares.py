@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine, shares_split
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup

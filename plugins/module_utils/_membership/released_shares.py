@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares, successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
     HandedShare,

@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_certificate,
     key_id_of_private_key,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_seal, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import ReleasedShare

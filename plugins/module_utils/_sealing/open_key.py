@@ -10,7 +10,7 @@
 4. There are m shares of different agents, at different places.
 5. The sealed key opens: AES-GCM says that it is what was sealed.
 
-That the shares are those which the *record* promises is checked before (_recovery/share_check.py), and whether it is
+That the shares are those which the *record* promises is checked before (_recovery/revisions.py), and whether it is
 the right key after, by the caller who knows the key ID that was asked for (WrongKeyRecovered).
 """
 

@@ -20,7 +20,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs12
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
 #: Java's own, which its trust stores have, and an empty one.
 _KNOWN_PASSPHRASES = ("changeit", "")

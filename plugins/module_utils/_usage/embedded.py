@@ -33,7 +33,7 @@ _REVOCATION_LIST = re.compile(_LONG + _ANY + rb"\x02\x01\x01\x30", re.S)
 _PKCS12 = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.S)
 _SIGNED_DATA = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02", re.S)
 
-#: How Java key stores begin (_keys/keystore.py).
+#: How Java key stores begin (_keys/containers/keystore.py).
 _JKS, _JCEKS = b"\xfe\xed\xfe\xed", b"\xce\xce\xce\xce"
 
 #: Base64 of a long SEQUENCE, of PEM, or of a Java key store. Line ends and marks of quotation may stand in it.
@@ -56,7 +56,7 @@ _MOST_DAMAGED = 100
 _HEAD = 512
 #: What an editor leaves before DER: byte-order marks, NULs, white space.
 _BEFORE = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
-#: How a vault file begins, and its application ID (vault/sqlite.py). SQLite cuts long contents into pages.
+#: How a vault file begins, and its application ID (_vault/sqlite.py). SQLite cuts long contents into pages.
 _SQLITE, _VAULT, _VAULT_AT = b"SQLite format 3\0", b"kov1", 68
 _CONTROLS = re.compile(rb"[\x01-\x06\x0e-\x19\x1c-\x1f]")
 
@@ -170,7 +170,7 @@ def _in_bytes(data: bytes) -> Iterator[Piece]:
 
 def _is_cut_off(data: bytes) -> bool:
     # Not at the top: few folders with keys have a Java key store.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import keystore
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore
 
     return not keystore.read(data).whole
 
@@ -188,7 +188,7 @@ def _is_whole(data: bytes) -> bool:
 
 def _in_pkcs12(data: bytes) -> Iterator[Piece]:
     # Not at the top: few folders with keys have a PKCS#12 file.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs12
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
     try:
         inside = pkcs12.read(data)

@@ -109,10 +109,7 @@ class Statement:
         Raises:
             FormatError: it is no request in PEM.
         """
-        try:
-            request = x509.load_der_x509_csr(pem.read_only(data, pem.REQUEST))
-        except (FormatError, ValueError) as error:
-            raise FormatError("there is something else than a certificate request in PEM") from error
+        request = request_profiles.load(data)
         try:
             info, identifier, signature = der.read_sequence(request.public_bytes(serialization.Encoding.DER))
             attributes = info.children()[3].expect(_ATTRIBUTES_TAG).children()

@@ -178,16 +178,21 @@ def make_builder(content: Content) -> Any:
     return built
 
 
+def load(data: bytes) -> x509.CertificateSigningRequest:
+    """Parse a CSR in PEM without verifying it; raises FormatError for anything else."""
+    try:
+        return x509.load_der_x509_csr(pem.read_only(data, pem.REQUEST))
+    except (FormatError, ValueError) as error:
+        raise FormatError("there is something else than a certificate request in PEM") from error
+
+
 def read(data: bytes) -> Content | None:
     """What a request in PEM says; None when nobody vouches for it, or it says more than can be compared.
 
     Raises:
         FormatError: it is no request in PEM.
     """
-    try:
-        request = x509.load_der_x509_csr(pem.read_only(data, pem.REQUEST))
-    except (FormatError, ValueError) as error:
-        raise FormatError("there is something else than a certificate request in PEM") from error
+    request = load(data)
     try:
         return content_of(request) if is_sound(request) else None
     except (ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):

@@ -28,7 +28,8 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, openssh
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Obstacle
 

@@ -2,10 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The option ``subject``: a distinguished name, as a dictionary or as a text (subject_texts.py).
+"""The option ``subject``: a distinguished name, as a dictionary or as a text, in RFC 4514's form or openssl's.
 
-The text is read there, because cryptography reads none before version 37, and later versions differ in which names of
+The text is parsed here, because cryptography reads none before version 37, and later versions differ in which names of
 attributes they know.
+
+RFC 4514 writes the last part of the name first, and openssl's form the first. Blanks around a separator or an equals
+sign, semicolons and quoted values are those of RFC 4514's predecessors (RFC 2253 section 4).
+
+A separator that nobody escaped is not guessed at: what follows it without an attribute is handed on as a ``stray``,
+joined to the value that it probably belongs to, so that the error can show how to write it.
 """
 
 from __future__ import annotations
@@ -13,10 +19,10 @@ from __future__ import annotations
 import re
 import warnings
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import attribute_limits, subject_texts
 
 try:
     from cryptography import x509
@@ -57,7 +63,7 @@ def read(value: object) -> x509.Name:
 
 
 def _from_text(text: str) -> x509.Name:
-    parts, stray = subject_texts.read(text)
+    parts, stray = _split_text(text)
     complaint = f"subject: {stray[:80]!r} says no attribute, like CN= or O=" if stray else ""
     try:
         name = x509.Name(
@@ -73,7 +79,7 @@ def _from_text(text: str) -> x509.Name:
     return name
 
 
-def _write_dictionary(attributes: Sequence[subject_texts.Part]) -> str:
+def _write_dictionary(attributes: Sequence[_Part]) -> str:
     """The attributes as YAML; in quotes, for the country NO is no boolean."""
     values: dict[str, list[str]] = {}
     for attribute in attributes:
@@ -104,7 +110,7 @@ def _make_attribute(name: str, value: object) -> x509.NameAttribute:
         raise OptionError(f"subject: {name!r} is not known; use one of {', '.join(_ATTRIBUTES)}, or a dotted OID")
     if not isinstance(value, (str, int)) or isinstance(value, bool):
         raise OptionError(f"subject: the value of {name} is {str(value)[:80]} and no text; put it in quotes, like 'NO'")
-    attribute_limits.check(name, oid, str(value))
+    _check_limit(name, oid, str(value))
     try:
         if oid == _COMMON_NAME and len(str(value).encode("utf-8")) > _MOST_BYTES:
             return _make_long_common_name(str(value))
@@ -129,3 +135,141 @@ def _make_long_common_name(value: str) -> x509.NameAttribute:
         warnings.simplefilter("ignore")
         request = x509.load_der_x509_csr(der.write(der.SEQUENCE, content, algorithm, der.write_bits(bytes(64))))
         return next(iter(request.subject))
+
+
+# --- the text forms ---
+
+#: RFC 4514 section 3, and a slash for openssl's form.
+_PAIR = r"\\(?:[\\ #=\"+,;<>/]|[0-9A-Fa-f]{2})"
+_ESCAPED = re.compile(rb"\\(?:([0-9A-Fa-f]{2})|(.))", re.DOTALL)
+_HEXADECIMAL = re.compile("#((?:[0-9A-Fa-f]{2})+)")
+
+
+@dataclass(frozen=True)
+class _Part:
+    """An attribute as it was typed; ``joined`` to the one before it by a plus sign."""
+
+    name: str
+    value: str
+    joined: bool = False
+
+
+def _make_piece_pattern(separators: str) -> re.Pattern[str]:
+    """What stands between two separators."""
+    plain = rf"[^\\\0{separators}]"
+    value = rf"(?:(?:{_PAIR}|{plain})*(?:{_PAIR}|(?!\s){plain}))?"
+    quoted = rf'"(?P<quoted>(?:[^\\"\0]|\\.)*)"(?=\s*(?:[{separators}]|\Z))'
+    name = r"(?:(?P<name>[A-Za-z0-9.-]+)\s*=\s*)?"
+    return re.compile(rf"\s*{name}(?P<whole>{quoted}|(?P<value>{value}))\s*(?P<end>[{separators}]|\Z)")
+
+
+_RFC_4514, _OPENSSL = _make_piece_pattern(",;+"), _make_piece_pattern("/+")
+
+
+def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
+    """The parts of the name in the order of the certificate, and the first piece that names no attribute, or None.
+
+    Raises:
+        OptionError: a backslash escapes nothing, or nothing stands beside a separator.
+    """
+    is_openssl = text.startswith("/")
+    attributes, stray = _split_attributes(text[1:], _OPENSSL) if is_openssl else _split_attributes(text, _RFC_4514)
+    parts: list[list[_Part]] = []
+    for attribute in attributes:
+        if attribute.joined:
+            parts[-1].append(attribute)
+        else:
+            parts.append([attribute])
+    return parts if is_openssl else parts[::-1], stray
+
+
+def _split_attributes(text: str, piece: re.Pattern[str]) -> tuple[list[_Part], str | None]:
+    parts: list[_Part] = []
+    stray, place, end = None, 0, "," if text else ""
+    while end:
+        match = piece.match(text, place)
+        if match is None:
+            raise OptionError(
+                f"subject: cannot be read from {text[place:][:40]!r} on; a backslash stands before a comma, plus sign, "
+                "quote or two hexadecimal digits; write two where one is meant"
+            )
+        value = _unescape(match)
+        if match["name"]:
+            parts.append(_Part(match["name"], value, joined=end == "+"))
+        elif not value:
+            raise OptionError(f"subject: nothing stands beside a separator in {text[:80]!r}; leave the separator out")
+        else:
+            stray = stray or value
+            before = parts.pop() if parts else _Part("CN", "")
+            between = text[place - 1 : match.start("whole")] if place else ""
+            parts.append(replace(before, value=f"{before.value}{between}{value}"))
+        place, end = match.end(), match["end"]
+    return parts, stray
+
+
+def _unescape(match: re.Match[str]) -> str:
+    value = match["value"] if match["quoted"] is None else match["quoted"]
+    try:
+        hexadecimal = _HEXADECIMAL.fullmatch(value) if match["quoted"] is None else None
+        if hexadecimal:
+            return bytes.fromhex(hexadecimal[1]).decode("utf-8")
+        return _ESCAPED.sub(_read_byte, value.encode("utf-8")).decode("utf-8")
+    except ValueError as error:
+        raise OptionError(f"subject: {value[:40]!r} is no UTF-8 in hexadecimal") from error
+
+
+def _read_byte(pair: re.Match[bytes]) -> bytes:
+    return bytes.fromhex(pair[1].decode("ascii")) if pair[1] else pair[2]
+
+
+# --- limits of values ---
+
+
+@dataclass(frozen=True)
+class _Limit:
+    """How many characters, and which (a pattern for one); both in words, and the form that works."""
+
+    least: int
+    most: int
+    description: str
+    remedy: str
+    character: str = r"[^\0]"
+
+
+def _limit_text(most: int) -> _Limit:
+    return _Limit(1, most, f"1 to {most} characters", "shorten it, or leave an empty one out")
+
+
+_COUNTRY = _Limit(2, 2, "two letters", "write them as in ISO 3166, like DE for Germany", "[A-Za-z]")
+_PRINTABLE = _Limit(
+    *(1, 64, "1 to 64 letters of A to Z, digits, blanks and '()+,-./:=?", "write it with these"),
+    r"[A-Za-z0-9 '()+,./:=?-]",
+)
+#: RFC 5280, appendix A.1, whose bounds are mandatory. Each version of cryptography checks other ones, and writes the
+#: rest as a malformed name that CAs refuse. So all are checked here.
+_LIMITS = {
+    "2.5.4.3": _Limit(1, 64, "1 to 64 characters", "put long names into subject_alt_name, and a short one here"),
+    **dict.fromkeys(("2.5.4.6", "1.3.6.1.4.1.311.60.2.1.3"), _COUNTRY),
+    **dict.fromkeys(("2.5.4.5", "2.5.4.46"), _PRINTABLE),
+    **dict.fromkeys(("2.5.4.7", "2.5.4.8", "2.5.4.65"), _limit_text(128)),
+    **dict.fromkeys(("2.5.4.10", "2.5.4.11", "2.5.4.12"), _limit_text(64)),
+    "1.2.840.113549.1.9.1": _Limit(
+        *(1, 255, "1 to 255 characters of ASCII"),
+        "write its domain in the xn-- form, and leave out an address that has other characters before the @",
+        r"[\x01-\x7f]",
+    ),
+    "0.9.2342.19200300.100.1.25": _Limit(
+        1, 63, "1 to 63 characters of ASCII", "write it in the xn-- form", r"[\x01-\x7f]"
+    ),
+}
+
+
+def _check_limit(name: str, oid: str, value: str) -> None:
+    """Refuse a value that the attribute cannot have.
+
+    Raises:
+        OptionError: it names the attribute, its limit and the form that works.
+    """
+    limit = _LIMITS.get(oid)
+    if limit and not re.fullmatch(f"{limit.character}{{{limit.least},{limit.most}}}", value):
+        raise OptionError(f"subject: {name} cannot be {value[:80]!r}; it has {limit.description}: {limit.remedy}")

@@ -6,7 +6,7 @@
   keyops.lifecycle.agent_certificates:
     signing_key: "{{ keyops_agent_signing_key }}"
     signing_key_passphrase: "{{ omit if keyops_agent_signing_key is match(keyops_agent_on_card) else keyops_agent_passphrase }}"
-    signing_key_pin: "{{ keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(keyops_agent_wants_pin) else omit }}"
+    signing_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(__keyops_agent_wants_pin) else omit }}"
     signing_request: "{{ keyops_agent_dir }}/signing.csr"
     signing_certificate: "{{ keyops_agent_dir }}/signing.pem"
     encryption_request: "{{ keyops_agent_dir }}/encryption.csr"
@@ -15,9 +15,9 @@
     wrapping_certificate: "{{ keyops_agent_dir ~ '/wrapping.pem' if keyops_agent_wrapping_key else omit }}"
     # What a card does not open is found out now, and not when a key is lost.
     encryption_key: "{{ keyops_agent_encryption_key if keyops_agent_encryption_key is match(keyops_agent_on_card) else omit }}"
-    encryption_key_pin: "{{ keyops_agent_card_pin | default(omit, true) if keyops_agent_encryption_key is match(keyops_agent_wants_pin) else omit }}"
+    encryption_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_encryption_key is match(__keyops_agent_wants_pin) else omit }}"
     wrapping_key: "{{ keyops_agent_wrapping_key if keyops_agent_wrapping_key is match(keyops_agent_on_card) else omit }}"
-    wrapping_key_pin: "{{ keyops_agent_card_pin | default(omit, true) if keyops_agent_wrapping_key is match(keyops_agent_wants_pin) else omit }}"
+    wrapping_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_wrapping_key is match(__keyops_agent_wants_pin) else omit }}"
     days: "{{ keyops_agent_days }}"
   register: keyops_agent_certified
 
@@ -29,9 +29,9 @@
     certificate: "{{ keyops_agent_dir }}/post-quantum.pem"
     signing_key: "{{ keyops_agent_signing_key }}"
     signing_key_passphrase: "{{ omit if keyops_agent_signing_key is match(keyops_agent_on_card) else keyops_agent_passphrase }}"
-    signing_key_pin: "{{ keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(keyops_agent_wants_pin) else omit }}"
+    signing_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(__keyops_agent_wants_pin) else omit }}"
     signing_certificate: "{{ keyops_agent_dir }}/signing.pem"
     days: "{{ keyops_agent_days }}"
     required: false
-  register: keyops_agent_post_quantum
+  register: __keyops_agent_post_quantum
   when: keyops_agent_post_quantum_key | length > 0

@@ -14,9 +14,9 @@
       wrapping_certificate: |
         {{ keyops_agent_certified.results[2].certificate | trim | indent(2) }}
       {% endif %}
-      {% if keyops_agent_post_quantum.results | default([]) | length > 0 %}
+      {% if __keyops_agent_post_quantum.results | default([]) | length > 0 %}
       post_quantum_certificate: |
-        {{ keyops_agent_post_quantum.results[1].certificate | trim | indent(2) }}
+        {{ __keyops_agent_post_quantum.results[1].certificate | trim | indent(2) }}
       {% endif %}
     dest: "{{ keyops_agent_dir }}/agent.yml"
     mode: "0644"
@@ -25,11 +25,11 @@
   ansible.builtin.copy:
     content: |
       # The playbooks for agents use these keys. The PIN is not here.
-      {{ keyops_agent_noted | to_nice_yaml(width=1000) }}
+      {{ __keyops_agent_noted | to_nice_yaml(width=1000) }}
     dest: "{{ keyops_agent_dir }}/places.yml"
     mode: "0600"
   vars:
-    keyops_agent_noted:
+    __keyops_agent_noted:
       keyops_agent_encryption_key: "{{ keyops_agent_encryption_key }}"
       keyops_agent_encryption_algorithm: "{{ keyops_agent_encryption_algorithm }}"
       keyops_agent_signing_key: "{{ keyops_agent_signing_key }}"
@@ -37,4 +37,4 @@
       keyops_agent_wrapping_key: "{{ keyops_agent_wrapping_key }}"
       keyops_agent_wrapping_algorithm: "{{ keyops_agent_wrapping_algorithm }}"
       keyops_agent_post_quantum_key: "{{ keyops_agent_post_quantum_key }}"
-  when: keyops_agent_places | select('match', keyops_agent_on_card) | length > 0
+  when: __keyops_agent_places | select('match', keyops_agent_on_card) | length > 0

@@ -10,10 +10,10 @@
 
 - name: Generate the agent's keys
   keyops.lifecycle.private_key:
-    keys: "{{ keyops_agent_keys | keyops.lifecycle.key_options('private_key') }}"
+    keys: "{{ __keyops_agent_keys | keyops.lifecycle.key_options('private_key') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
 
 - name: Request certificates for them
   keyops.lifecycle.csr:
-    keys: "{{ keyops_agent_keys | keyops.lifecycle.key_options('csr') }}"
+    keys: "{{ __keyops_agent_keys | keyops.lifecycle.key_options('csr') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

@@ -17,7 +17,7 @@
 - name: Write what the agent hands to the administrators
   ansible.builtin.import_tasks: hand_over.yml
   # Where a check run would make certificates, there is nothing to hand over yet.
-  when: not (ansible_check_mode and (keyops_agent_certified is changed or keyops_agent_post_quantum is changed))
+  when: not (ansible_check_mode and (keyops_agent_certified is changed or __keyops_agent_post_quantum is changed))
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

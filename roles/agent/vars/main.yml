@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-keyops_agent_purposes:
+__keyops_agent_purposes:
   - name: encryption
     key: "{{ keyops_agent_encryption_key }}"
     usage: "{{ keyops_agent_encryption_algorithm.startswith('rsa') | ternary('key_transport', 'key_agreement') }}"
@@ -17,14 +17,14 @@ keyops_agent_purposes:
     algorithm: "{{ keyops_agent_wrapping_algorithm }}"
 
 # A key file has a passphrase, a card a PIN.
-keyops_agent_keys: >-
-  {{ keyops_agent_purposes | selectattr('key') | keyops.lifecycle.agent_keys(keyops_agent, keyops_agent_dir,
-     {'passphrase': keyops_agent_passphrase | default(none), 'pin': keyops_agent_card_pin | default(none, true),
+__keyops_agent_keys: >-
+  {{ __keyops_agent_purposes | selectattr('key') | keyops.lifecycle.agent_keys(keyops_agent, keyops_agent_dir,
+     {'passphrase': keyops_agent_passphrase | default(none), 'pin': __keyops_agent_card_pin | default(none, true),
       'accept_findings': keyops_agent_accept_findings}) }}
 keyops_agent_on_card: "(?i)pkcs11:"
-keyops_agent_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
-keyops_agent_places: "{{ keyops_agent_purposes | map(attribute='key') | list + [keyops_agent_post_quantum_key] }}"
+__keyops_agent_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
+__keyops_agent_places: "{{ __keyops_agent_purposes | map(attribute='key') | list + [keyops_agent_post_quantum_key] }}"
 # What was typed is the PIN when no key is in a file. Without a terminal that is the word None, which would cost the card a try.
-keyops_agent_card_pin: >-
-  {{ keyops_agent_pin | default('' if keyops_agent_places | select | reject('match', keyops_agent_on_card) | length > 0
+__keyops_agent_card_pin: >-
+  {{ keyops_agent_pin | default('' if __keyops_agent_places | select | reject('match', keyops_agent_on_card) | length > 0
                                 else keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) }}

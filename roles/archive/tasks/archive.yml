@@ -6,7 +6,7 @@
   block:
     - name: Archive the nonsigning keys
       keyops.lifecycle.key_archive:
-        keys: "{{ keyops_to_archive }}"
+        keys: "{{ __keyops_to_archive }}"
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
@@ -14,16 +14,16 @@
         vault: "{{ keyops_vault }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: keyops_archived
-      failed_when: keyops_archived is failed and keyops_archived.error_class | default('') != 'KeyLost'
+      register: __keyops_archived
+      failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
       vars:
-        keyops_to_archive: >-
-          {{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(keyops_delivered_keys | default([])))
+        __keyops_to_archive: >-
+          {{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([])))
              | keyops.lifecycle.key_options('key_archive') }}
-      when: keyops_to_archive | length > 0
+      when: __keyops_to_archive | length > 0
   always:
     - name: Count the changes of a failed task in the recap
       ansible.builtin.debug:
         msg: The task made changes before it failed.
       changed_when: true
-      when: keyops_archived.failed | default(false) and keyops_archived.changed | default(false)
+      when: __keyops_archived.failed | default(false) and __keyops_archived.changed | default(false)

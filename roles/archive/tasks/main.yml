@@ -24,5 +24,5 @@
 
 - name: Stop where a key is lost
   ansible.builtin.fail:
-    msg: "{{ keyops_archived.msg }}"
-  when: keyops_archived.error_class | default('') == 'KeyLost'
+    msg: "{{ __keyops_archived.msg }}"
+  when: __keyops_archived.error_class | default('') == 'KeyLost'

@@ -6,7 +6,7 @@
 - name: Mend the files of private keys
   keyops.lifecycle.private_key_permissions:
     keys: "{{ keyops_audit.audit.repairs[inventory_hostname] }}"
-  register: keyops_audit_mended
+  register: __keyops_audit_mended
   when: inventory_hostname in keyops_audit.audit.repairs
 
 - name: Say what was mended
@@ -15,14 +15,14 @@
       {{ item.key }}: {{ ('left alone, ' ~ item.error) if item.error
          else ('%s %s:%s is now %s %s:%s' | format(item.before.mode, item.before.owner, item.before.group,
                item.after.mode, item.after.owner, item.after.group)) }}
-  loop: "{{ keyops_audit_mended.results | default([]) }}"
+  loop: "{{ __keyops_audit_mended.results | default([]) }}"
   loop_control:
     label: "{{ item.key }}"
 
 - name: Audit the mended state
   when:
     - not ansible_check_mode
-    - keyops_audit_everywhere | map(attribute='keyops_audit_mended', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0
+    - __keyops_audit_everywhere | map(attribute='__keyops_audit_mended', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0
   block:
     - name: Ask the hosts again
       ansible.builtin.include_tasks: gather.yml

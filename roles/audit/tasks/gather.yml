@@ -8,17 +8,17 @@
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
     search: >-
       {{ {'paths': keyops_audit_paths, 'exclude': keyops_audit_exclude, 'contents': true,
-          'missing_paths': 'ignore' if keyops_audit_paths == keyops_audit_usual_paths else 'tell'} | combine(keyops_audit_search) }}
+          'missing_paths': 'ignore' if keyops_audit_paths == __keyops_audit_usual_paths else 'tell'} | combine(keyops_audit_search) }}
     tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_audit_gathered
+  register: __keyops_audit_gathered
   ignore_unreachable: true
   failed_when: false
 
 - name: Look at the tokens of the host
   keyops.lifecycle.hsm_info:
     tokens: "{{ keyops_audit_tokens }}"
-  register: keyops_audit_probed
+  register: __keyops_audit_probed
   when: keyops_audit_tokens | length > 0
   ignore_unreachable: true
   failed_when: false

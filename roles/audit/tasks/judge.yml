@@ -4,16 +4,16 @@
 ---
 - name: Judge what was gathered, and keep the outcome on the controller
   keyops.lifecycle.fleet_audit:
-    gathered_as: keyops_audit_gathered
+    gathered_as: __keyops_audit_gathered
     tokens: >-
-      {{ dict(ansible_play_hosts_all | zip(keyops_audit_everywhere | map(attribute='keyops_audit_probed', default={}))) }}
+      {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='__keyops_audit_probed', default={}))) }}
     declared: >-
-      {{ dict(ansible_play_hosts_all | zip(keyops_audit_everywhere | map(attribute='keyops_keys', default=[]))) }}
+      {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='keyops_keys', default=[]))) }}
     requesters: >-
-      {{ dict(ansible_play_hosts_all | zip(keyops_audit_everywhere | map(attribute='keyops_requester_certificate', default=''))) }}
+      {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='keyops_requester_certificate', default=''))) }}
     policy: "{{ keyops_policy | default(omit) }}"
     vault: "{{ keyops_vault | default(omit) }}"
-    recovery_groups: "{{ keyops_audit_groups }}"
+    recovery_groups: "{{ __keyops_audit_groups }}"
     trust_anchors: "{{ keyops_audit_trust_anchors }}"
     expiring_within: "{{ keyops_audit_expiring_within }}"
     weak_keys: "{{ keyops_audit_weak_keys }}"

@@ -11,8 +11,8 @@
 - name: See where the outcome goes
   ansible.builtin.include_tasks: folder.yml
   vars:
-    keyops_audit_folder: "{{ keyops_audit_dir }}"
-    keyops_audit_option: keyops_audit_dir
+    __keyops_audit_folder: "{{ keyops_audit_dir }}"
+    __keyops_audit_option: keyops_audit_dir
 
 - name: Ask the hosts
   ansible.builtin.include_tasks: gather.yml

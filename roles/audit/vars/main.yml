@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-keyops_audit_everywhere: "{{ ansible_play_hosts_all | map('extract', hostvars) }}"
+__keyops_audit_everywhere: "{{ ansible_play_hosts_all | map('extract', hostvars) }}"
 # Of the whole inventory: the vault also has the keys of hosts that are not audited.
-keyops_audit_groups: >-
+__keyops_audit_groups: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
       + [keyops_recovery_groups | default([])]) | flatten(levels=1) | unique }}
 # The default of keyops_audit_paths: not every host has all of them. Other paths are reported if they are missing.
-keyops_audit_usual_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
+__keyops_audit_usual_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
 # The inventory's folder that a folder lies in. Ansible passes over what begins with a dot.
-keyops_audit_read_by_ansible: >-
+__keyops_audit_read_by_ansible: >-
   {%- for source in ansible_inventory_sources | default([]) | select('directory') | map('realpath')
-        if (keyops_audit_folder | realpath ~ '/').startswith(source.rstrip('/') ~ '/')
-        and '/.' not in (keyops_audit_folder | realpath)[source | length:] -%}
+        if (__keyops_audit_folder | realpath ~ '/').startswith(source.rstrip('/') ~ '/')
+        and '/.' not in (__keyops_audit_folder | realpath)[source | length:] -%}
   {%- if loop.first -%}{{ source }}{%- endif -%}
   {%- endfor -%}

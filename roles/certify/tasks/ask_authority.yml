@@ -4,12 +4,12 @@
 ---
 - name: Have the requests signed where the authority's key is
   keyops.lifecycle.signed_certificates:
-    key: "{{ keyops_asked.settings.key }}"
-    key_passphrase: "{{ keyops_asked.settings.key_passphrase | default(omit) }}"
-    key_pin: "{{ keyops_asked.settings.key_pin | default(omit) }}"
-    certificate: "{{ keyops_asked.settings.certificate }}"
-    days: "{{ keyops_asked.settings.days | default(omit) }}"
-    extensions: "{{ keyops_asked.settings.extensions | default(omit) }}"
-    requests: "{{ keyops_uncertified | map(attribute='1.request') | list }}"
-  delegate_to: "{{ keyops_asked.settings.host | default('localhost') }}"
-  register: keyops_issued
+    key: "{{ __keyops_asked.settings.key }}"
+    key_passphrase: "{{ __keyops_asked.settings.key_passphrase | default(omit) }}"
+    key_pin: "{{ __keyops_asked.settings.key_pin | default(omit) }}"
+    certificate: "{{ __keyops_asked.settings.certificate }}"
+    days: "{{ __keyops_asked.settings.days | default(omit) }}"
+    extensions: "{{ __keyops_asked.settings.extensions | default(omit) }}"
+    requests: "{{ __keyops_uncertified | map(attribute='1.request') | list }}"
+  delegate_to: "{{ __keyops_asked.settings.host | default('localhost') }}"
+  register: __keyops_issued

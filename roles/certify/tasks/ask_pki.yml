@@ -7,17 +7,17 @@
   block:
     - name: Have the requests signed by the PKI engine
       keyops.lifecycle.vault_certificates:
-        vault: "{{ keyops_asked.settings.vault | default(keyops_vault) }}"
-        mount: "{{ keyops_asked.settings.mount | default(omit) }}"
-        role: "{{ keyops_asked.settings.role }}"
-        days: "{{ keyops_asked.settings.days | default(omit) }}"
-        requests: "{{ keyops_uncertified | map(attribute='1.request') | list }}"
-      register: keyops_issued
+        vault: "{{ __keyops_asked.settings.vault | default(keyops_vault) }}"
+        mount: "{{ __keyops_asked.settings.mount | default(omit) }}"
+        role: "{{ __keyops_asked.settings.role }}"
+        days: "{{ __keyops_asked.settings.days | default(omit) }}"
+        requests: "{{ __keyops_uncertified | map(attribute='1.request') | list }}"
+      register: __keyops_issued
   rescue:
     - name: Note the failure, and go on with the other certificates and issuers
       ansible.builtin.set_fact:
-        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_paths | join(', ') ~ ': ' ~ keyops_issued.msg] }}"
+        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_paths | join(', ') ~ ': ' ~ __keyops_issued.msg] }}"
       vars:
         __keyops_paths: >-
-          {{ keyops_uncertified | map('first') | zip_longest(keyops_issued.results | default([]), fillvalue={'issued': none})
+          {{ __keyops_uncertified | map('first') | zip_longest(__keyops_issued.results | default([]), fillvalue={'issued': none})
              | rejectattr('1.issued') | map(attribute='0.key') }}

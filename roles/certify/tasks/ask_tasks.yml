@@ -3,15 +3,15 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Have your tasks get the certificates
-  ansible.builtin.include_tasks: "{{ keyops_asked.settings }}"
-  loop: "{{ keyops_uncertified | map('last') | list }}"
+  ansible.builtin.include_tasks: "{{ __keyops_asked.settings }}"
+  loop: "{{ __keyops_uncertified | map('last') | list }}"
   loop_control:
-    loop_var: keyops_row
-    label: "{{ keyops_row.certificate }}"
+    loop_var: __keyops_row
+    label: "{{ __keyops_row.certificate }}"
   vars:
     keyops_to_certify:
-      key: "{{ keyops_row.key }}"
-      key_id: "{{ keyops_row.key_id }}"
-      usage: "{{ keyops_row.usage }}"
-      request: "{{ keyops_row.path }}"
-      certificate: "{{ keyops_row.certificate }}.issued"
+      key: "{{ __keyops_row.key }}"
+      key_id: "{{ __keyops_row.key_id }}"
+      usage: "{{ __keyops_row.usage }}"
+      request: "{{ __keyops_row.path }}"
+      certificate: "{{ __keyops_row.certificate }}.issued"

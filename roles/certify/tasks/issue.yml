@@ -4,23 +4,25 @@
 ---
 - name: Ask the issuer
   ansible.builtin.include_tasks:
-    file: ask_{{ 'local_authority' if keyops_asked.kind == 'authority' and 'host' not in keyops_asked.settings else keyops_asked.kind }}.yml
+    file: ask_{{ 'local_authority' if __keyops_asked.kind == 'authority' and 'host' not in __keyops_asked.settings else __keyops_asked.kind }}.yml
 
 - name: Install the certificates
-  when: keyops_asked.kind != 'pki' or keyops_issued.results is defined
+  when: __keyops_asked.kind != 'pki' or __keyops_issued.results is defined
   block:
     - name: Put the certificates beside their keys
       keyops.lifecycle.key_certificate:
-        keys: "{{ keyops_wanted if keyops_asked.kind == 'tasks' else keyops_wanted | zip(keyops_issued.results) | map('combine') | selectattr('issued') }}"
+        keys: >-
+          {{ __keyops_wanted if __keyops_asked.kind == 'tasks'
+             else __keyops_wanted | zip(__keyops_issued.results) | map('combine') | selectattr('issued') }}
         vault: "{{ keyops_vault | default(omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
-      register: keyops_installed
+      register: __keyops_installed
       vars:
-        keyops_wanted: "{{ keyops_uncertified | map('first') | list }}"
+        __keyops_wanted: "{{ __keyops_uncertified | map('first') | list }}"
   always:
     - name: Note which keys were certified
       ansible.builtin.set_fact:
-        keyops_certified: >-
-          {{ keyops_certified | default([]) + keyops_installed.results | default([]) | selectattr('changed') | map(attribute='key') | list }}
+        __keyops_certified: >-
+          {{ __keyops_certified | default([]) + __keyops_installed.results | default([]) | selectattr('changed') | map(attribute='key') | list }}
       # The recap ignores the changes of a failed task.
-      changed_when: keyops_installed is failed and keyops_installed is changed
+      changed_when: __keyops_installed is failed and __keyops_installed is changed

@@ -10,21 +10,21 @@
 
 - name: See which certificates are missing
   keyops.lifecycle.key_certificate:
-    keys: "{{ keyops_issuers | map(attribute='certificates') | flatten(levels=1) }}"
+    keys: "{{ __keyops_issuers | map(attribute='certificates') | flatten(levels=1) }}"
   check_mode: true
-  changed_when: ansible_check_mode and keyops_certificates.changed | default(false) | bool
-  register: keyops_certificates
-  when: keyops_issuers | length > 0
+  changed_when: ansible_check_mode and __keyops_certificates.changed | default(false) | bool
+  register: __keyops_certificates
+  when: __keyops_issuers | length > 0
 
 # By number: Ansible hands the items of a loop to callbacks, and an issuer may have a passphrase.
 - name: Have them issued
   ansible.builtin.include_tasks: issue.yml
-  loop: "{{ range(keyops_issuers | length) | list }}"
+  loop: "{{ range(__keyops_issuers | length) | list }}"
   loop_control:
-    loop_var: keyops_issuer_number
+    loop_var: __keyops_issuer_number
   vars:
-    keyops_asked: "{{ keyops_issuers[keyops_issuer_number] }}"
-  when: not ansible_check_mode and keyops_uncertified | length > 0
+    __keyops_asked: "{{ __keyops_issuers[__keyops_issuer_number] }}"
+  when: not ansible_check_mode and __keyops_uncertified | length > 0
 
 - name: Fail where the PKI engine did not sign
   ansible.builtin.include_tasks: unsigned.yml

@@ -3,9 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Per issuer: its kind, its settings, and the certificates that are wanted of it.
-keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer) }}"
+__keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer) }}"
 # Those of one issuer that are missing, as pairs: what is wanted, and what the host has.
-keyops_uncertified: >-
-  {{ keyops_issuers | map(attribute='certificates') | flatten(levels=1) | zip(keyops_certificates.results)
+__keyops_uncertified: >-
+  {{ __keyops_issuers | map(attribute='certificates') | flatten(levels=1) | zip(__keyops_certificates.results)
      | selectattr('1.changed')
-     | selectattr('0.certificate', 'in', dict.fromkeys(keyops_asked.certificates | map(attribute='certificate'))) | list }}
+     | selectattr('0.certificate', 'in', dict.fromkeys(__keyops_asked.certificates | map(attribute='certificate'))) | list }}

@@ -21,19 +21,19 @@
     path: "{{ item | regex_replace('(?<=.)/+$', '') }}"
     get_checksum: false
     get_mime: false
-  loop: "{{ keyops_data_places | selectattr('src', 'defined') | map(attribute='src') }}"
-  register: keyops_data_looked
+  loop: "{{ __keyops_data_places | selectattr('src', 'defined') | map(attribute='src') }}"
+  register: __keyops_data_looked
 
 - name: Say what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ keyops_data_lines + keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}"
+    msg: "{{ __keyops_data_lines + __keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}"
   vars:
-    keyops_data_lines:
+    __keyops_data_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_data_owner }}"
       - Give both to the agents by telephone, ticket or in a meeting; each compares them before approving.
-      - "{{ keyops_data_next }}"
-    keyops_data_absent: "{{ keyops_data_looked.results | rejectattr('stat.exists') | map(attribute='item') }}"
-    keyops_data_next: >-
+      - "{{ __keyops_data_next }}"
+    __keyops_data_absent: "{{ __keyops_data_looked.results | rejectattr('stat.exists') | map(attribute='item') }}"
+    __keyops_data_next: >-
       {{ 'This run waits for them.' if keyops_data_wait | int > 0 else
          'Run this again when they have.' if keyops_request is changed else 'This run needs their approvals.' }}

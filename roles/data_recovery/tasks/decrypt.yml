@@ -7,7 +7,7 @@
 - name: Wait for the approvals
   keyops.lifecycle.data_recovery:
     vault: "{{ keyops_vault }}"
-    request_id: "{{ keyops_data_request }}"
+    request_id: "{{ __keyops_data_request }}"
     sources: []
     on_missing_key: "{{ keyops_data_on_missing_key }}"
     seal: &seal
@@ -18,15 +18,15 @@
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   check_mode: true
-  register: keyops_data_approved
-  until: keyops_data_approved.error_class | default('') != 'QuorumNotReached'
+  register: __keyops_data_approved
+  until: __keyops_data_approved.error_class | default('') != 'QuorumNotReached'
   delay: 10
   retries: "{{ (keyops_data_wait | int / 10) | round(0, 'ceil') | int }}"
   changed_when: false
-  failed_when: keyops_data_approved.error_class | default('QuorumNotReached') != 'QuorumNotReached'
+  failed_when: __keyops_data_approved.error_class | default('QuorumNotReached') != 'QuorumNotReached'
   when:
     - keyops_data_wait | int > 0
-    - not keyops_data_before.sealed
+    - not __keyops_data_before.sealed
     - not ansible_check_mode
 
 - name: Recover the data
@@ -34,8 +34,8 @@
     - name: Decrypt, and seal the folder
       keyops.lifecycle.data_recovery:
         vault: "{{ keyops_vault }}"
-        request_id: "{{ keyops_data_request }}"
-        sources: "{{ keyops_data_places }}"
+        request_id: "{{ __keyops_data_request }}"
+        sources: "{{ __keyops_data_places }}"
         report: "{{ keyops_data_folder }}/report.jsonl"
         overview: "{{ keyops_data_folder }}/overview.txt"
         on_failure: report
@@ -43,10 +43,10 @@
         seal: *seal
         agent_files: "{{ keyops_agent_files | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: keyops_data_recovered
+      register: __keyops_data_recovered
   always:
     - name: Count the changes of a failed task in the recap
       ansible.builtin.debug:
         msg: The task made changes before it failed.
       changed_when: true
-      when: keyops_data_recovered.failed | default(false) and keyops_data_recovered.changed | default(false)
+      when: __keyops_data_recovered.failed | default(false) and __keyops_data_recovered.changed | default(false)

@@ -26,31 +26,31 @@
     folders:
       - folder: "{{ keyops_data_folder }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_data_found
+  register: __keyops_data_found
 
 - name: See that the folder is of this case, and as it was sealed
   ansible.builtin.assert:
     that:
-      - keyops_data_before.sound
-      - keyops_data_before.key_owner == keyops_data_owner
+      - __keyops_data_before.sound
+      - __keyops_data_before.key_owner == keyops_data_owner
     fail_msg: >-
-      {{ keyops_data_folder }} was sealed{{ ' and is not as it was: ' ~ keyops_data_before.problems | join('; ')
-      if keyops_data_before.problems else ' for another owner. Name another folder' }}.
+      {{ keyops_data_folder }} was sealed{{ ' and is not as it was: ' ~ __keyops_data_before.problems | join('; ')
+      if __keyops_data_before.problems else ' for another owner. Name another folder' }}.
     quiet: true
-  when: keyops_data_before.sealed
+  when: __keyops_data_before.sealed
 
 - name: Ask for the keys
   ansible.builtin.include_tasks: ask.yml
   when:
-    - not (keyops_data_done | bool)
-    - not keyops_data_before.request_open
+    - not (__keyops_data_done | bool)
+    - not __keyops_data_before.request_open
 
 # The run that has just asked needs not look for approvals, unless it is to wait for them. What is sealed is compared with
 # the sources, and with the event log, whose newest event of the request names the summary.
 - name: Decrypt
   ansible.builtin.include_tasks: decrypt.yml
   when:
-    - keyops_data_request | length > 0
+    - __keyops_data_request | length > 0
     - keyops_data_wait | int > 0 or keyops_request | default({}) is not changed
 
 - name: Say what the folder has

@@ -7,7 +7,7 @@
     folders:
       - folder: "{{ keyops_data_folder }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_data_sealed
+  register: __keyops_data_sealed
 
 - name: Say what was recovered
   ansible.builtin.debug:
@@ -18,5 +18,5 @@
       - "Agents:        {{ folder['keys'] | map(attribute='agents') | flatten | unique | sort | join(', ') }}"
       - "Summary:       {{ folder.summary }} (SHA-256 of summary.json, as in the event log)"
   vars:
-    folder: "{{ keyops_data_sealed.results[0] }}"
+    folder: "{{ __keyops_data_sealed.results[0] }}"
   when: folder.sealed

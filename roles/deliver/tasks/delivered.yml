@@ -7,8 +7,8 @@
   keyops.lifecycle.key_export_info:
     keys: "{{ keyops_exports | keyops.lifecycle.exported_keys }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_exported
+  register: __keyops_exported
 
 - name: Leave them out
   ansible.builtin.set_fact:
-    keyops_delivered_keys: "{{ keyops_exported.results | selectattr('state', 'eq', 'delivered') | map(attribute='key') | list }}"
+    __keyops_delivered_keys: "{{ __keyops_exported.results | selectattr('state', 'eq', 'delivered') | map(attribute='key') | list }}"

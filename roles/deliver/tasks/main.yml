@@ -17,38 +17,38 @@
         vault: "{{ keyops_vault | default(omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: keyops_delivered
+      register: __keyops_delivered
   always:
     - name: Count the changes of a failed task in the recap
       ansible.builtin.debug:
         msg: The task made changes before it failed.
       changed_when: true
-      when: keyops_delivered.failed | default(false) and keyops_delivered.changed | default(false)
+      when: __keyops_delivered.failed | default(false) and __keyops_delivered.changed | default(false)
 
 - name: Put the certificates beside the keys on the cards
   keyops.lifecycle.hsm_certificate:
     keys: "{{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_cards
+  register: __keyops_cards
   when: keyops_exports | selectattr('format', 'defined') | selectattr('format', 'eq', 'token') | length > 0
 
 - name: Write a receipt for each card
   ansible.builtin.template:
     src: receipt.txt.j2
-    dest: "{{ keyops_receipts }}/{{ keyops_card }}.txt"
+    dest: "{{ keyops_receipts }}/{{ __keyops_card }}.txt"
     mode: "0644"
-  loop: "{{ keyops_cards.results | default([]) | map(attribute='serial') | select | unique }}"
+  loop: "{{ __keyops_cards.results | default([]) | map(attribute='serial') | select | unique }}"
   loop_control:
-    loop_var: keyops_card
+    loop_var: __keyops_card
   when: keyops_receipts | length > 0
 
 - name: Remove what was handed over
   keyops.lifecycle.private_key:
-    keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(keyops_delivered.results) }}"
+    keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results) }}"
     vault: "{{ keyops_vault | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_cleared
+  register: __keyops_cleared
   when:
     - keyops_remove_delivered | bool
     - keyops_exports | length > 0

@@ -11,7 +11,7 @@
 - name: Prepare a host without tokens
   ansible.builtin.include_tasks: packages.yml
   vars:
-    keyops_to_install: "{{ keyops_libraries }}"
+    __keyops_to_install: "{{ __keyops_libraries }}"
   when: not keyops_has_tokens | bool
 
 # The Python that the modules run with there is made here, so this is done with the system's own.

@@ -9,41 +9,41 @@
 
 - name: See whether the names of the packages are known
   ansible.builtin.assert:
-    that: keyops_packages is defined or ansible_facts.pkg_mgr in keyops_distributions
+    that: keyops_packages is defined or ansible_facts.pkg_mgr in __keyops_distributions
     fail_msg: >-
       The names of the packages are not known for this host's package manager ({{ ansible_facts.pkg_mgr }}), only for
-      {{ keyops_distributions | join(', ') }}. Name those of cryptography and pycryptodomex in keyops_packages.
+      {{ __keyops_distributions | join(', ') }}. Name those of cryptography and pycryptodomex in keyops_packages.
     quiet: true
 
 - name: Install the packages, or say what helps
   block:
     - name: Install the packages
       ansible.builtin.package:
-        name: "{{ keyops_to_install }}"
+        name: "{{ __keyops_to_install }}"
         state: present
       become: true
   rescue:
     - name: Say what helps
       ansible.builtin.fail:
         msg: >-
-          {{ keyops_to_install | join(', ') }} cannot be installed: {{ ansible_failed_result.msg | default('see above') }}.
-          {{ keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
+          {{ __keyops_to_install | join(', ') }} cannot be installed: {{ ansible_failed_result.msg | default('see above') }}.
+          {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
           Packages of other names go into keyops_packages and keyops_token_packages.
 
 # A host may have several Pythons, and Ansible may have found another than the one that the packages are for.
 - name: See whether the Python of the modules has the libraries
   ansible.builtin.command:
-    argv: ["{{ ansible_facts.python.executable }}", -c, "import {{ keyops_needed }}"]
-  register: keyops_imported
+    argv: ["{{ ansible_facts.python.executable }}", -c, "import {{ __keyops_needed }}"]
+  register: __keyops_imported
   changed_when: false
   failed_when: false
   when: not ansible_check_mode
   vars:
-    keyops_needed: "cryptography{{ '' if keyops_packages is defined else ', Cryptodome' }}"
+    __keyops_needed: "cryptography{{ '' if keyops_packages is defined else ', Cryptodome' }}"
 
 - name: Refuse a Python that has them not
   ansible.builtin.fail:
     msg: >-
       {{ ansible_facts.python.executable }}, with which the modules run on this host, does not find the libraries that
       were installed. Set ansible_python_interpreter to the system's own Python (/usr/bin/python3) for this host.
-  when: keyops_imported.rc | default(0) != 0
+  when: __keyops_imported.rc | default(0) != 0

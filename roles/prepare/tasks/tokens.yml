@@ -5,11 +5,11 @@
 - name: Install what the modules and the tokens need
   ansible.builtin.include_tasks: packages.yml
   vars:
-    keyops_to_install: "{{ (keyops_libraries + __keyops_token_packages) | unique }}"
+    __keyops_to_install: "{{ (__keyops_libraries + __keyops_token_packages) | unique }}"
 
 - name: Make a virtual environment that sees the system's packages
   ansible.builtin.command:
-    argv: ["{{ keyops_system_python }}", -m, venv, --system-site-packages, "{{ keyops_token_venv }}"]
+    argv: ["{{ keyops_system_python }}", -m, venv, --system-site-packages, "{{ __keyops_token_venv }}"]
     creates: "{{ keyops_token_python }}"
   become: true
 
@@ -17,11 +17,11 @@
 - name: See whether python-pkcs11 is installed
   ansible.builtin.command:
     argv: ["{{ keyops_token_python }}", -c, import pkcs11]
-  register: keyops_pkcs11
+  register: __keyops_pkcs11
   changed_when: false
   failed_when: false
   check_mode: false
 
 - name: Install python-pkcs11
   ansible.builtin.include_tasks: wheels.yml
-  when: keyops_pkcs11.rc | default(1) != 0
+  when: __keyops_pkcs11.rc | default(1) != 0

@@ -4,7 +4,7 @@
 ---
 - name: Make a folder for the wheels
   ansible.builtin.file:
-    path: "{{ keyops_wheels_on_host }}"
+    path: "{{ __keyops_wheels_on_host }}"
     state: directory
     mode: "0755"
   become: true
@@ -14,7 +14,7 @@
 - name: Carry the wheels to the host
   ansible.builtin.copy:
     src: "{{ keyops_wheels }}/"
-    dest: "{{ keyops_wheels_on_host }}"
+    dest: "{{ __keyops_wheels_on_host }}"
     mode: "0644"
     directory_mode: "0755"
   become: true
@@ -22,10 +22,10 @@
 
 - name: Install them into the virtual environment
   ansible.builtin.command:
-    argv: "{{ [keyops_token_python, '-m', 'pip', 'install', '--quiet'] + keyops_source + keyops_token_libraries }}"
+    argv: "{{ [keyops_token_python, '-m', 'pip', 'install', '--quiet'] + __keyops_source + keyops_token_libraries }}"
   become: true
   changed_when: true
   vars:
-    keyops_source: >-
-      {{ ['--no-index', '--find-links', keyops_wheels_on_host] if keyops_wheels is defined
+    __keyops_source: >-
+      {{ ['--no-index', '--find-links', __keyops_wheels_on_host] if keyops_wheels is defined
          else ['--index-url', keyops_package_index] if keyops_package_index is defined else [] }}

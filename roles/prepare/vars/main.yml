@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # By package manager: the libraries under the distribution's names, and what helps where it does not find them.
-keyops_distributions:
+__keyops_distributions:
   apt:
     packages: [python3-cryptography, python3-pycryptodome]  # which has the namespace Cryptodome there
     remedy: The host's lists of packages may be missing or old; apt-get update renews them.
@@ -13,8 +13,8 @@ keyops_distributions:
   dnf5: *dnf
   zypper:
     packages:
-      - "python{{ keyops_python_version }}-cryptography"
-      - "python{{ keyops_python_version }}-pycryptodomex"
+      - "python{{ __keyops_python_version }}-cryptography"
+      - "python{{ __keyops_python_version }}-pycryptodomex"
     remedy: >-
       Ansible needs the collection community.general on the controller for zypper. On SLES, pycryptodomex is in SUSE
       Package Hub.
@@ -25,10 +25,10 @@ keyops_distributions:
       repository community.
 
 # openSUSE and SLES have the libraries once for each Python.
-keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_facts.python.version.minor }}"
-keyops_libraries: "{{ keyops_packages | default(keyops_distributions[ansible_facts.pkg_mgr].packages) }}"
-keyops_token_venv: "{{ keyops_token_python | dirname | dirname }}"
-keyops_wheels_on_host: "{{ keyops_token_venv }}/wheels"
+__keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_facts.python.version.minor }}"
+__keyops_libraries: "{{ keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages) }}"
+__keyops_token_venv: "{{ keyops_token_python | dirname | dirname }}"
+__keyops_wheels_on_host: "{{ __keyops_token_venv }}/wheels"
 
 # The defaults are Debian's names. Elsewhere venv is part of Python.
 __keyops_token_packages: >-

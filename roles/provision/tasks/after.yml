@@ -6,7 +6,7 @@
   ansible.builtin.include_role:
     name: keyops.lifecycle.certify
   vars:
-    keyops_certify_keys: "{{ keyops_present_keys }}"
+    keyops_certify_keys: "{{ __keyops_present_keys }}"
 
 - name: Put new certificates into the records of their keys
   ansible.builtin.include_role:
@@ -14,9 +14,9 @@
     tasks_from: archive.yml
   when:
     - keyops_recovery_groups | length > 0 and not ansible_check_mode
-    - keyops_certificates.results | default([]) | selectattr('changed') | length > 0
+    - __keyops_certificates.results | default([]) | selectattr('changed') | length > 0
 
 - name: Stop where a key is lost
   ansible.builtin.fail:
-    msg: "{{ keyops_generated.msg }}"
-  when: keyops_generated.error_class | default('') == 'KeyLost'
+    msg: "{{ __keyops_generated.msg }}"
+  when: __keyops_generated.error_class | default('') == 'KeyLost'

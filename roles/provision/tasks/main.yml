@@ -19,5 +19,5 @@
 - name: Finish
   ansible.builtin.include_tasks: after.yml
   when: >-
-    keyops_generated.error_class | default('') == 'KeyLost'
-    or keyops_present_keys | keyops.lifecycle.by_issuer(keyops_issuer) | length > 0
+    __keyops_generated.error_class | default('') == 'KeyLost'
+    or __keyops_present_keys | keyops.lifecycle.by_issuer(keyops_issuer) | length > 0

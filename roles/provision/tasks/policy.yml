@@ -5,15 +5,15 @@
 # Before anything is generated: csr would notice only keys that want a certificate.
 - name: Refuse keys that the policy wants archived and that nobody archives
   ansible.builtin.assert:
-    that: keyops_unarchived | length == 0
+    that: __keyops_unarchived | length == 0
     fail_msg: >-
-      The policy wants these keys archived, and nobody would do it: {{ keyops_unarchived | join(', ') }}. Give
+      The policy wants these keys archived, and nobody would do it: {{ __keyops_unarchived | join(', ') }}. Give
       keyops_recovery_groups, and remove archive: false from these keys in keyops_keys; or let the policy allow it.
     quiet: true
   vars:
-    keyops_to_archive: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
-    keyops_unarchived: >-
+    __keyops_to_archive: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
+    __keyops_unarchived: >-
       {{ keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key')
-         | difference(keyops_to_archive | map(attribute='key')) }}
+         | difference(__keyops_to_archive | map(attribute='key')) }}
   # The next task reports an empty policy file.
   when: keyops_policy | default(none) not in [none, '']

@@ -6,4 +6,4 @@
   keyops.lifecycle.hsm_token:
     tokens: "{{ keyops_tokens }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_made_tokens
+  register: __keyops_made_tokens

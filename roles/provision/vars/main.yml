@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # The keys that are not here: delivered, or lost.
-keyops_left_out: >-
-  {{ keyops_delivered_keys | default([])
-     + (keyops_generated.results | default([]) | selectattr('action', 'eq', 'lost') | map(attribute='key') | list) }}
-keyops_present_keys: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(keyops_left_out)) }}"
+__keyops_left_out: >-
+  {{ __keyops_delivered_keys | default([])
+     + (__keyops_generated.results | default([]) | selectattr('action', 'eq', 'lost') | map(attribute='key') | list) }}
+__keyops_present_keys: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_left_out)) }}"

@@ -5,13 +5,13 @@
 - name: Look at what the host has lost
   keyops.lifecycle.lost_key_info:
     vault: "{{ keyops_vault }}"
-    places: "{{ keyops_wanted_places if keyops_request_places is defined else omit }}"
+    places: "{{ __keyops_wanted_places if keyops_request_places is defined else omit }}"
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
     former_host: "{{ keyops_former_host | default(omit) }}"
     key_owner: "{{ keyops_key_owner }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_known
+  register: __keyops_known
 
 - name: Show what each key is
   ansible.builtin.debug:
-    msg: "{{ keyops_known.results | map(attribute='text') | list or [keyops_known.unknown_host or 'No archived key belongs on this host.'] }}"
+    msg: "{{ __keyops_known.results | map(attribute='text') | list or [__keyops_known.unknown_host or 'No archived key belongs on this host.'] }}"

@@ -19,37 +19,37 @@
     path: "{{ item }}"
     state: directory
     mode: u+rwx
-  loop: "{{ keyops_lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
+  loop: "{{ __keyops_lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
 
 - name: Ask for all of it
   ansible.builtin.include_tasks: request.yml
   when:
-    - keyops_lost | length > 0
-    - keyops_open | length == 0
+    - __keyops_lost | length > 0
+    - __keyops_open | length == 0
 
 - name: Put the keys back
   ansible.builtin.include_tasks: recover.yml
   vars:
-    keyops_request_id: "{{ keyops_open | last }}"
+    keyops_request_id: "{{ __keyops_open | last }}"
   when:
-    - keyops_open | length > 0
+    - __keyops_open | length > 0
 
 - name: Fail where an archived key cannot be restored
   ansible.builtin.fail:
-    msg: "Not restored: {{ keyops_blocked[:10] | map(attribute='text') | join('; ') }}"
+    msg: "Not restored: {{ __keyops_blocked[:10] | map(attribute='text') | join('; ') }}"
   vars:
-    keyops_blocked: "{{ keyops_known.results | selectattr('named') | selectattr('state', 'in', ['other', 'unreadable']) | list }}"
-  when: keyops_blocked | length > 0
+    __keyops_blocked: "{{ __keyops_known.results | selectattr('named') | selectattr('state', 'in', ['other', 'unreadable']) | list }}"
+  when: __keyops_blocked | length > 0
 
 - name: Fail when keyops_keys names none of the host's archived keys
   ansible.builtin.fail:
     msg: >-
       Nothing was restored: keyops_keys of {{ inventory_hostname }} has none of
-      {{ keyops_known.results[:10] | map(attribute='key') | join(', ') }}. Add them, or name them in keyops_request_places.
+      {{ __keyops_known.results[:10] | map(attribute='key') | join(', ') }}. Add them, or name them in keyops_request_places.
   when:
-    - keyops_known.results | selectattr('state', 'eq', 'lost') | length > 0
-    - keyops_known.results | selectattr('named') | length == 0
-    - keyops_open | length == 0
+    - __keyops_known.results | selectattr('state', 'eq', 'lost') | length > 0
+    - __keyops_known.results | selectattr('named') | length == 0
+    - __keyops_open | length == 0
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

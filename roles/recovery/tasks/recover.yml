@@ -6,20 +6,20 @@
   keyops.lifecycle.key_archive_info:
     vault: "{{ keyops_vault }}"
     request_id: "{{ keyops_request_id }}"
-  register: keyops_requested
+  register: __keyops_requested
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
 - name: See that every key has a place on this host
   ansible.builtin.assert:
-    that: keyops_placeless | length == 0
+    that: __keyops_placeless | length == 0
     fail_msg: >-
-      The request does not say where the key(s) {{ keyops_placeless | join(', ') }} go, and no place that
+      The request does not say where the key(s) {{ __keyops_placeless | join(', ') }} go, and no place that
       {{ inventory_hostname }} archived them from stands in its keyops_keys. Name the keys and their places in
       keyops_recover_keys, or a folder for all in keyops_recover_into.
     quiet: true
   vars:
-    keyops_placeless: >-
-      {{ keyops_requested.results | map(attribute='key_id') | difference(keyops_places | map(attribute='key_id')) }}
+    __keyops_placeless: >-
+      {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_places | map(attribute='key_id')) }}
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
 - name: Recover the keys
@@ -28,26 +28,26 @@
       keyops.lifecycle.key_recovery:
         vault: "{{ keyops_vault }}"
         request_id: "{{ keyops_request_id }}"
-        keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else keyops_places) }}"
+        keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_places) }}"
         into: "{{ keyops_recover_into | default(omit) }}"
         agent_files: "{{ keyops_agent_files | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: keyops_recovery
+      register: __keyops_recovery
   always:
     - name: Count the changes of a failed task in the recap
       ansible.builtin.debug:
         msg: The task made changes before it failed.
       changed_when: true
-      when: keyops_recovery.failed | default(false) and keyops_recovery.changed | default(false)
+      when: __keyops_recovery.failed | default(false) and __keyops_recovery.changed | default(false)
 
 - name: Say which certificates stay in the archive
   ansible.builtin.debug:
     msg: >-
-      The archive also has certificates of {{ keyops_without_file | join(', ') }}. To have them back, name a file with certificate
+      The archive also has certificates of {{ __keyops_without_file | join(', ') }}. To have them back, name a file with certificate
       beside the key in keyops_keys, and run this again.
   vars:
-    keyops_without_file: >-
-      {{ keyops_recover_keys | default(keyops_places) | rejectattr('certificate', 'defined')
+    __keyops_without_file: >-
+      {{ keyops_recover_keys | default(__keyops_places) | rejectattr('certificate', 'defined')
          | rejectattr('certificates_path', 'defined') | map(attribute='key')
-         | intersect(keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
-  when: keyops_recover_into is not defined and keyops_without_file | length > 0
+         | intersect(__keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
+  when: keyops_recover_into is not defined and __keyops_without_file | length > 0

@@ -5,8 +5,8 @@
 - name: See that one choice of keys is made
   ansible.builtin.assert:
     that:
-      - not (keyops_request_all | bool and (keyops_named | length > 0 or keyops_request_places is defined))
-      - keyops_request_places is undefined or keyops_wanted_places | length > 0
+      - not (keyops_request_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
+      - keyops_request_places is undefined or __keyops_wanted_places | length > 0
     fail_msg: >-
       keyops_request_all, every key of the owner, goes with no other choice of keys, and keyops_request_places has at least
       one place.
@@ -17,27 +17,27 @@
 
 - name: Look at what the host has lost
   ansible.builtin.include_tasks: look.yml
-  when: keyops_asks_for_lost | bool
+  when: __keyops_asks_for_lost | bool
 
 - name: See that what is asked for is lost
   ansible.builtin.assert:
-    that: keyops_not_lost | length == 0 and keyops_lost | length > 0
+    that: __keyops_not_lost | length == 0 and __keyops_lost | length > 0
     fail_msg: >-
-      {{ (keyops_not_lost | join('; ')) or (keyops_known.unknown_host or '').rstrip('.')
+      {{ (__keyops_not_lost | join('; ')) or (__keyops_known.unknown_host or '').rstrip('.')
          or ('Nothing is lost that keyops_keys of ' ~ inventory_hostname ~ ' names') }}.
       Nothing was asked for. A key that was delivered or removed here is not lost: name its place in keyops_request_places.
       keyops_request_key_ids asks for any archived key, and keyops_request_keys for one that goes to another place.
     quiet: true
   vars:
-    keyops_not_lost: >-
-      {{ (keyops_known.results | rejectattr('state', 'eq', 'lost') | map(attribute='text') | list)
+    __keyops_not_lost: >-
+      {{ (__keyops_known.results | rejectattr('state', 'eq', 'lost') | map(attribute='text') | list)
          if keyops_request_places is defined else [] }}
-  when: keyops_asks_for_lost | bool
+  when: __keyops_asks_for_lost | bool
 
 - name: Make the request
   keyops.lifecycle.recovery_request:
     vault: "{{ keyops_vault }}"
-    keys: "{{ omit if keyops_request_all | bool else keyops_wanted }}"
+    keys: "{{ omit if keyops_request_all | bool else __keyops_wanted }}"
     key_owner: "{{ keyops_key_owner }}"
     reason: "{{ keyops_reason }}"
     expires_in: "{{ keyops_expires_in }}"
@@ -48,10 +48,10 @@
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
-    keyops_lost_wanted: "{{ keyops_lost if keyops_asks_for_lost | bool else [] }}"
-    keyops_listed: "{{ keyops_keys | keyops.lifecycle.key_options('recovery_request') }}"
-    keyops_wanted: >-
-      {{ keyops_request_keys + (keyops_lost_wanted | keyops.lifecycle.keys_to_request(keyops_listed, keyops_named_ids)) }}
+    __keyops_lost_wanted: "{{ __keyops_lost if __keyops_asks_for_lost | bool else [] }}"
+    __keyops_listed: "{{ keyops_keys | keyops.lifecycle.key_options('recovery_request') }}"
+    __keyops_wanted: >-
+      {{ keyops_request_keys + (__keyops_lost_wanted | keyops.lifecycle.keys_to_request(__keyops_listed, __keyops_named_ids)) }}
   register: keyops_request
 
 - name: Say what to tell the agents
@@ -61,11 +61,11 @@
       - "Key owner:  {{ keyops_key_owner }}"
       - "ID file:    {{ keyops_request.id_file | default('(none)') }}"
       - Give the ID and the owner to the agents by telephone, ticket or in a meeting; each compares them before approving.
-      - "{{ (keyops_request.agent_files | default([]) | difference(keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
-        + keyops_former | map('regex_replace', '^', 'For a former agent, if the agents of today cannot open the keys: ') | list) | join('; ')
+      - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
+        + __keyops_former | map('regex_replace', '^', 'For a former agent, if the agents of today cannot open the keys: ') | list) | join('; ')
         or ('Agents read the request from the vault.' if keyops_vault.backend | default('sqlite') == 'openbao'
         else 'The files for the agents come into ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
         else 'An agent whose machine does not have the file of the vault needs one for this request: run the same command '
         ~ 'again with -e keyops_agent_files=FOLDER, and send each agent theirs.') }}"
   vars:
-    keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
+    __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"

@@ -13,7 +13,7 @@
         path: "{{ keyops_requester_key }}"
         get_checksum: false
         get_mime: false
-      register: keyops_requester_found
+      register: __keyops_requester_found
 
     - name: Make the key
       keyops.lifecycle.private_key:
@@ -23,7 +23,7 @@
             usage: signature
             algorithm: ec-p256
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      when: not keyops_requester_found.stat.exists
+      when: not __keyops_requester_found.stat.exists
 
     - name: Have a valid certificate
       keyops.lifecycle.requester_certificate:

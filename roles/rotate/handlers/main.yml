@@ -6,6 +6,6 @@
 - name: Tell the services of their new keys
   ansible.builtin.include_tasks: "{{ keyops_rotation_notify }}"
   vars:
-    keyops_switched: "{{ keyops_switch.results | selectattr('changed') }}"
+    keyops_switched: "{{ __keyops_switch.results | selectattr('changed') }}"
   when: keyops_rotation_notify is defined
   listen: keyops key rotated

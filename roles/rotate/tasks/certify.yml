@@ -4,22 +4,22 @@
 ---
 - name: See which certificates are missing
   keyops.lifecycle.key_rotation_info:
-    keys: "{{ keyops_rotation_keys | selectattr('key', 'in', dict.fromkeys(keyops_successors | map(attribute='place'))) }}"
+    keys: "{{ __keyops_rotation_keys | selectattr('key', 'in', dict.fromkeys(__keyops_successors | map(attribute='place'))) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_successors_found
+  register: __keyops_successors_found
 
 - name: Have them issued
   ansible.builtin.include_tasks: "{{ keyops_rotation_certify }}"
-  loop: "{{ keyops_successors_found.results | selectattr('state', 'eq', 'waiting') }}"
+  loop: "{{ __keyops_successors_found.results | selectattr('state', 'eq', 'waiting') }}"
   loop_control:
-    loop_var: keyops_row
-    label: "{{ keyops_row.next }}"
+    loop_var: __keyops_row
+    label: "{{ __keyops_row.next }}"
   vars:
-    keyops_item: "{{ keyops_keys | selectattr('key', 'eq', keyops_row.key) | first }}"
+    __keyops_item: "{{ keyops_keys | selectattr('key', 'eq', __keyops_row.key) | first }}"
     keyops_to_certify:
-      key: "{{ keyops_row.next }}"
-      key_id: "{{ keyops_row.next_key_id }}"
-      usage: "{{ keyops_item.usage }}"
-      request: "{{ keyops_item.request.path ~ '.next' if 'request' in keyops_item else '' }}"
-      certificate: "{{ keyops_item.certificate }}.next"
+      key: "{{ __keyops_row.next }}"
+      key_id: "{{ __keyops_row.next_key_id }}"
+      usage: "{{ __keyops_item.usage }}"
+      request: "{{ __keyops_item.request.path ~ '.next' if 'request' in __keyops_item else '' }}"
+      certificate: "{{ __keyops_item.certificate }}.next"

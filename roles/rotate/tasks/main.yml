@@ -22,7 +22,7 @@
 
 - name: Make, archive and certify the new keys
   ansible.builtin.include_tasks: successors.yml
-  when: keyops_successors | length > 0
+  when: __keyops_successors | length > 0
 
 - name: Let them take their places, and notify the services
   ansible.builtin.include_tasks: switch.yml
@@ -30,9 +30,9 @@
 
 - name: Remove the old keys whose time is over
   ansible.builtin.include_tasks: retire.yml
-  when: keyops_retired | length > 0
+  when: __keyops_retired | length > 0
   vars:
-    keyops_retired: "{{ keyops_rotation.results | default([]) | map(attribute='old') | flatten | selectattr('retire') }}"
+    __keyops_retired: "{{ keyops_rotation.results | default([]) | map(attribute='old') | flatten | selectattr('retire') }}"
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

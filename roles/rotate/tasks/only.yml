@@ -5,15 +5,15 @@
 # A path may be of other hosts of the play only. A path of no host is a mistake, and nothing is rotated.
 - name: See that each path of keyops_rotate_only is one of keyops_keys
   ansible.builtin.assert:
-    that: keyops_unknown | length == 0
+    that: __keyops_unknown | length == 0
     fail_msg: >-
-      keyops_rotate_only: no item of keyops_keys is a key in the file {{ keyops_unknown | join(', ') }}. Name paths as they
+      keyops_rotate_only: no item of keyops_keys is a key in the file {{ __keyops_unknown | join(', ') }}. Name paths as they
       stand in keyops_keys.
     quiet: true
   vars:
-    keyops_elsewhere: >-
+    __keyops_elsewhere: >-
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('keyops_keys', 'defined') | map(attribute='keyops_keys')
          | flatten(levels=1) }}
-    keyops_unknown: >-
+    __keyops_unknown: >-
       {{ keyops_rotate_only
-         | keyops.lifecycle.unknown_names((keyops_keys + keyops_elsewhere) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key')) }}
+         | keyops.lifecycle.unknown_names((keyops_keys + __keyops_elsewhere) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key')) }}

@@ -4,7 +4,7 @@
 ---
 - name: See which keys are due
   keyops.lifecycle.key_rotation_info:
-    keys: "{{ keyops_rotation_keys }}"
+    keys: "{{ __keyops_rotation_keys }}"
     key_ids: "{{ keyops_rotate_key_ids }}"
     before: "{{ keyops_rotate_before | default(omit) }}"
     ahead: "{{ keyops_rotate_ahead }}"
@@ -13,7 +13,7 @@
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_rotation
-  when: keyops_rotation_keys | length > 0
+  when: __keyops_rotation_keys | length > 0
 
 - name: See that each ID of keyops_rotate_key_ids exists
   ansible.builtin.include_tasks: key_ids.yml
@@ -21,7 +21,7 @@
 
 - name: Say which keys are due, and why
   ansible.builtin.debug:
-    msg: "{{ keyops_due | items2dict('key', 'reasons') }}"
+    msg: "{{ __keyops_due | items2dict('key', 'reasons') }}"
   vars:
-    keyops_due: "{{ keyops_rotation.results | default([]) | selectattr('state', 'eq', 'due') }}"
-  when: keyops_due | length > 0
+    __keyops_due: "{{ keyops_rotation.results | default([]) | selectattr('state', 'eq', 'due') }}"
+  when: __keyops_due | length > 0

@@ -4,7 +4,7 @@
 ---
 - name: Remove the old keys whose time is over
   keyops.lifecycle.private_key:
-    keys: "{{ keyops_rotation.results | keyops.lifecycle.retired_keys(keyops_rotation_keys) }}"
+    keys: "{{ keyops_rotation.results | keyops.lifecycle.retired_keys(__keyops_rotation_keys) }}"
     vault: "{{ keyops_vault | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_removed
+  register: __keyops_removed

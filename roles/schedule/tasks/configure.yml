@@ -8,7 +8,7 @@
     state: directory
     owner: "{{ item.1.user }}"
     mode: "0700"
-  loop: "{{ [keyops_schedule_state_dir, keyops_schedule_log_dir] | product(keyops_schedule_present) }}"
+  loop: "{{ [keyops_schedule_state_dir, keyops_schedule_log_dir] | product(__keyops_schedule_present) }}"
   loop_control:
     label: "{{ item.0 }}/{{ item.1.name }}"
 
@@ -22,7 +22,7 @@
     owner: "{{ item.user }}"
     mode: "0644"
     follow: false
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
@@ -36,6 +36,6 @@
     dest: "{{ keyops_schedule_config_dir }}/{{ item.name }}.json"
     owner: "{{ item.user }}"
     mode: "0400"
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"

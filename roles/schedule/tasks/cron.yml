@@ -7,6 +7,6 @@
     src: crontab.j2
     dest: "{{ keyops_schedule_cron_dir }}/keyops-job-{{ item.name }}"
     mode: "0644"
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"

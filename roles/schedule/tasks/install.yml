@@ -9,7 +9,7 @@
          if ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'zypper', 'apk'] else keyops_schedule_packages }}
     state: present
   when:
-    - not (keyops_schedule_systemd | bool)
+    - not (__keyops_schedule_systemd | bool)
     - keyops_schedule_packages | length > 0
 
 - name: Make the folders

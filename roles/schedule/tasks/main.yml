@@ -13,7 +13,7 @@
 
 - name: Install the runner
   ansible.builtin.import_tasks: install.yml
-  when: keyops_schedule_present | length > 0
+  when: __keyops_schedule_present | length > 0
 
 - name: Configure the jobs
   ansible.builtin.import_tasks: configure.yml
@@ -23,11 +23,11 @@
 
 - name: Run the jobs with systemd
   ansible.builtin.import_tasks: systemd.yml
-  when: keyops_schedule_systemd | bool
+  when: __keyops_schedule_systemd | bool
 
 - name: Run the jobs with cron
   ansible.builtin.import_tasks: cron.yml
-  when: not (keyops_schedule_systemd | bool)
+  when: not (__keyops_schedule_systemd | bool)
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

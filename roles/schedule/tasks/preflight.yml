@@ -11,7 +11,7 @@
 
 - name: See that no two jobs have one name
   ansible.builtin.assert:
-    that: keyops_schedule_all | map(attribute='name') | unique | length == keyops_schedule_all | length
+    that: __keyops_schedule_all | map(attribute='name') | unique | length == __keyops_schedule_all | length
     fail_msg: "keyops_schedule_jobs: two jobs have the same name. Give each its own."
     quiet: true
 
@@ -20,30 +20,30 @@
     that:
       - item.name is match('[a-z][a-z0-9_-]{0,40}\Z')
       - item.user is match('[a-z_][a-z0-9_-]{0,31}\Z')
-      - item.environment_file is match('(' ~ keyops_schedule_safe_path ~ ')?\Z')
-      - keyops_schedule_python is match(keyops_schedule_safe_path ~ '\Z')
-      - keyops_schedule_library_dir is match(keyops_schedule_safe_path ~ '\Z')
-      - keyops_schedule_config_dir is match(keyops_schedule_safe_path ~ '\Z')
+      - item.environment_file is match('(' ~ __keyops_schedule_safe_path ~ ')?\Z')
+      - keyops_schedule_python is match(__keyops_schedule_safe_path ~ '\Z')
+      - keyops_schedule_library_dir is match(__keyops_schedule_safe_path ~ '\Z')
+      - keyops_schedule_config_dir is match(__keyops_schedule_safe_path ~ '\Z')
     fail_msg: >-
       keyops_schedule_jobs: name and user are lower-case letters, digits, - and _, and begin with a letter. The
       environment file, keyops_schedule_python and the folders are absolute paths of letters, digits, and . _ - only,
       because they stand in a crontab or a unit.
     quiet: true
-  loop: "{{ keyops_schedule_all }}"
+  loop: "{{ __keyops_schedule_all }}"
   loop_control:
     label: "{{ item.name }}"
 
 - name: See that each job has its time
   ansible.builtin.assert:
     that: >-
-      item.on_calendar is match('[A-Za-z0-9*][A-Za-z0-9*:.,/~ _+-]*\Z') if keyops_schedule_systemd | bool
+      item.on_calendar is match('[A-Za-z0-9*][A-Za-z0-9*:.,/~ _+-]*\Z') if __keyops_schedule_systemd | bool
       else item.cron is match('(@(hourly|daily|weekly|monthly)|[0-9*]\S*( [0-9A-Za-z*][0-9A-Za-z*,/-]*){4})\Z')
     fail_msg: >-
       keyops_schedule_jobs: the job {{ item.name }} needs
-      {{ 'on_calendar, as systemd.time(7) has it' if keyops_schedule_systemd | bool
+      {{ 'on_calendar, as systemd.time(7) has it' if __keyops_schedule_systemd | bool
          else 'cron, five fields of crontab(5) with one space between, or @hourly, @daily, @weekly or @monthly' }}.
     quiet: true
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
@@ -52,15 +52,15 @@
     argv: [systemd-analyze, calendar, "{{ item.on_calendar }}"]
   changed_when: false
   check_mode: false
-  loop: "{{ keyops_schedule_present if keyops_schedule_systemd | bool else [] }}"
+  loop: "{{ __keyops_schedule_present if __keyops_schedule_systemd | bool else [] }}"
   loop_control:
     label: "{{ item.name }}"
 
 # An older systemd ignores the setting, and the job would fail at its first scheduled run.
 - name: Check that systemd supports LoadCredential
   when:
-    - keyops_schedule_systemd | bool
-    - keyops_schedule_present | rejectattr('environment_file', 'eq', '') | length > 0
+    - __keyops_schedule_systemd | bool
+    - __keyops_schedule_present | rejectattr('environment_file', 'eq', '') | length > 0
   block:
     - name: Read the version of systemd
       ansible.builtin.command:
@@ -84,7 +84,7 @@
       keyops_schedule_jobs: the job {{ item.name }} has arguments that set variables or ask for a password. Put variables
       into variables, secrets into environment_file, and read them with the lookup ansible.builtin.env.
     quiet: true
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
@@ -92,11 +92,11 @@
   ansible.builtin.stat:
     path: "{{ item.0 }}"
     get_checksum: false
-  register: keyops_schedule_environment_files
+  register: __keyops_schedule_environment_files
   # Under cron the job's user reads it, under systemd root does.
   loop: >-
-    {{ keyops_schedule_present | rejectattr('environment_file', 'eq', '')
-       | map(attribute='environment_file') | zip(keyops_schedule_present | rejectattr('environment_file', 'eq', '')
+    {{ __keyops_schedule_present | rejectattr('environment_file', 'eq', '')
+       | map(attribute='environment_file') | zip(__keyops_schedule_present | rejectattr('environment_file', 'eq', '')
        | map(attribute='user')) | unique }}
   loop_control:
     label: "{{ item.0 }}"
@@ -106,13 +106,13 @@
     that:
       - file.stat.exists or ansible_check_mode
       - not file.stat.exists or file.stat.mode in ['0600', '0400']
-      - not file.stat.exists or file.stat.pw_name in [file.item.1] + (keyops_schedule_systemd | bool) | ternary(['root'], [])
+      - not file.stat.exists or file.stat.pw_name in [file.item.1] + (__keyops_schedule_systemd | bool) | ternary(['root'], [])
     fail_msg: >-
       keyops_schedule_jobs: the environment file {{ file.item.0 }} must exist, belong to {{ file.item.1 }}
-      {{ (keyops_schedule_systemd | bool) | ternary('or to root', '(with systemd, root may own it)') }}, and have the
+      {{ (__keyops_schedule_systemd | bool) | ternary('or to root', '(with systemd, root may own it)') }}, and have the
       mode 0600.
     quiet: true
-  loop: "{{ keyops_schedule_environment_files.results }}"
+  loop: "{{ __keyops_schedule_environment_files.results }}"
   loop_control:
     loop_var: file
     label: "{{ file.item.0 }}"

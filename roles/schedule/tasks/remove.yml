@@ -6,16 +6,16 @@
   ansible.builtin.find:
     paths: ["{{ keyops_schedule_cron_dir }}", "{{ keyops_schedule_units_dir }}"]
     patterns: ["keyops-job-*"]
-  register: keyops_schedule_found
+  register: __keyops_schedule_found
 
 - name: Stop the timers of jobs that are absent
   ansible.builtin.systemd_service:
     name: "{{ item | basename }}"
     state: stopped
     enabled: false
-  loop: "{{ keyops_schedule_surplus | select('match', '.*[.]timer$') }}"
+  loop: "{{ __keyops_schedule_surplus | select('match', '.*[.]timer$') }}"
   when:
-    - keyops_schedule_systemd | bool
+    - __keyops_schedule_systemd | bool
     - keyops_schedule_start | bool
 
 # The state with the head of the log, and the logs, stay.
@@ -23,13 +23,13 @@
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
-  loop: "{{ keyops_schedule_surplus }}"
+  loop: "{{ __keyops_schedule_surplus }}"
 
 - name: Remove configurations and metrics of jobs that are absent
   ansible.builtin.file:
     path: "{{ item.0 }}{{ item.1.name }}{{ item.0.endswith('/') | ternary('.json', '.prom') }}"
     state: absent
   loop: >-
-    {{ [keyops_schedule_config_dir ~ '/', keyops_schedule_metrics_dir ~ '/keyops_'] | product(keyops_schedule_absent) }}
+    {{ [keyops_schedule_config_dir ~ '/', keyops_schedule_metrics_dir ~ '/keyops_'] | product(__keyops_schedule_absent) }}
   loop_control:
     label: "{{ item.1.name }}"

@@ -7,7 +7,7 @@
     src: job.service.j2
     dest: "{{ keyops_schedule_units_dir }}/keyops-job-{{ item.name }}.service"
     mode: "0644"
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
@@ -16,8 +16,8 @@
     src: job.timer.j2
     dest: "{{ keyops_schedule_units_dir }}/keyops-job-{{ item.name }}.timer"
     mode: "0644"
-  register: keyops_schedule_timers
-  loop: "{{ keyops_schedule_present }}"
+  register: __keyops_schedule_timers
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
@@ -31,7 +31,7 @@
     name: "keyops-job-{{ timer.item.name }}.timer"
     state: "{{ (timer is changed) | ternary('restarted', 'started') }}"
     enabled: true
-  loop: "{{ keyops_schedule_timers.results }}"
+  loop: "{{ __keyops_schedule_timers.results }}"
   loop_control:
     loop_var: timer
     label: "{{ timer.item.name }}"

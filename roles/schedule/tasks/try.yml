@@ -9,18 +9,18 @@
       {{ [keyops_schedule_python, '-IB', keyops_schedule_library_dir ~ '/keyops_job',
           '--check', item.user, keyops_schedule_config_dir] }}
     stdin: "{{ lookup('ansible.builtin.template', 'job.json.j2') }}"
-  register: keyops_schedule_tried
+  register: __keyops_schedule_tried
   changed_when: false
   failed_when: false
-  loop: "{{ keyops_schedule_present }}"
+  loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
 - name: See that all can run
   ansible.builtin.assert:
-    that: keyops_cannot | length == 0
+    that: __keyops_cannot | length == 0
     fail_msg: >-
-      keyops_schedule_jobs: nothing was scheduled. {{ keyops_cannot | map(attribute='stderr') | join(' ') }}
+      keyops_schedule_jobs: nothing was scheduled. {{ __keyops_cannot | map(attribute='stderr') | join(' ') }}
     quiet: true
   vars:
-    keyops_cannot: "{{ keyops_schedule_tried.results | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) }}"
+    __keyops_cannot: "{{ __keyops_schedule_tried.results | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) }}"

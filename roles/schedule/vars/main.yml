@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # What a job has that does not say otherwise; meta/argument_specs.yml says the same (tests/unit/roles compares them).
-keyops_schedule_job_defaults:
+__keyops_schedule_job_defaults:
   state: present
   playbook: keyops.lifecycle.archive
   inventory: []
@@ -22,26 +22,26 @@ keyops_schedule_job_defaults:
   log_bytes: 1000000
   log_keep: 5
 
-keyops_schedule_all: "{{ [keyops_schedule_job_defaults] | product(keyops_schedule_jobs) | map('list') | map('combine') }}"
-keyops_schedule_present: "{{ keyops_schedule_all | selectattr('state', 'eq', 'present') }}"
-keyops_schedule_absent: "{{ keyops_schedule_all | selectattr('state', 'eq', 'absent') }}"
-keyops_schedule_systemd: >-
+__keyops_schedule_all: "{{ [__keyops_schedule_job_defaults] | product(keyops_schedule_jobs) | map('list') | map('combine') }}"
+__keyops_schedule_present: "{{ __keyops_schedule_all | selectattr('state', 'eq', 'present') }}"
+__keyops_schedule_absent: "{{ __keyops_schedule_all | selectattr('state', 'eq', 'absent') }}"
+__keyops_schedule_systemd: >-
   {{ ansible_facts.service_mgr == 'systemd' if keyops_schedule_with == 'auto' else keyops_schedule_with == 'systemd' }}
-keyops_schedule_runner: "{{ keyops_schedule_python }} -IB {{ keyops_schedule_library_dir }}/keyops_job"
+__keyops_schedule_runner: "{{ keyops_schedule_python }} -IB {{ keyops_schedule_library_dir }}/keyops_job"
 
 # Files of jobs that exist and are not wanted.
-keyops_schedule_surplus: >-
-  {{ keyops_schedule_found.files | map(attribute='path')
-     | select('in', keyops_schedule_possible) | reject('in', keyops_schedule_wanted) }}
-keyops_schedule_crontabs: "{{ keyops_schedule_cron_dir }}/keyops-job-"
-keyops_schedule_units: "{{ keyops_schedule_units_dir }}/keyops-job-"
-keyops_schedule_possible: >-
-  {{ [keyops_schedule_crontabs] | product(keyops_schedule_all | map(attribute='name')) | map('join')
-     + [keyops_schedule_units] | product(keyops_schedule_all | map(attribute='name'), ['.timer', '.service']) | map('join') }}
-keyops_schedule_wanted: >-
-  {{ [keyops_schedule_units] | product(keyops_schedule_present | map(attribute='name'), ['.timer', '.service']) | map('join')
-     if keyops_schedule_systemd | bool
-     else [keyops_schedule_crontabs] | product(keyops_schedule_present | map(attribute='name')) | map('join') }}
+__keyops_schedule_surplus: >-
+  {{ __keyops_schedule_found.files | map(attribute='path')
+     | select('in', __keyops_schedule_possible) | reject('in', __keyops_schedule_wanted) }}
+__keyops_schedule_crontabs: "{{ keyops_schedule_cron_dir }}/keyops-job-"
+__keyops_schedule_units: "{{ keyops_schedule_units_dir }}/keyops-job-"
+__keyops_schedule_possible: >-
+  {{ [__keyops_schedule_crontabs] | product(__keyops_schedule_all | map(attribute='name')) | map('join')
+     + [__keyops_schedule_units] | product(__keyops_schedule_all | map(attribute='name'), ['.timer', '.service']) | map('join') }}
+__keyops_schedule_wanted: >-
+  {{ [__keyops_schedule_units] | product(__keyops_schedule_present | map(attribute='name'), ['.timer', '.service']) | map('join')
+     if __keyops_schedule_systemd | bool
+     else [__keyops_schedule_crontabs] | product(__keyops_schedule_present | map(attribute='name')) | map('join') }}
 
 # What could end a word, a line or a string in a crontab or a unit, or mean something there.
-keyops_schedule_safe_path: "/[A-Za-z0-9._/-]+"
+__keyops_schedule_safe_path: "/[A-Za-z0-9._/-]+"

@@ -14,7 +14,7 @@
 
 - name: Let both agents approve
   keyops.lifecycle.recovery_approval:
-    vault: "{{ keyops_testing_vault }}"
+    vault: "{{ __keyops_testing_vault }}"
     request_id: "{{ keyops_request.request_id }}"
     expected_owner: "{{ keyops_key_owner | default(inventory_hostname) }}"
     agent: "{{ item }}"

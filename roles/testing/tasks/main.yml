@@ -5,7 +5,7 @@
 # Agents that approve by themselves meet only a vault that was made for them, and hosts that know no other.
 - name: Refuse a host whose inventory has a vault
   ansible.builtin.assert:
-    that: hostvars[inventory_hostname].keyops_vault | default(keyops_testing_vault) == keyops_testing_vault
+    that: hostvars[inventory_hostname].keyops_vault | default(__keyops_testing_vault) == __keyops_testing_vault
     fail_msg: >-
       {{ inventory_hostname }} belongs to a fleet with a vault: the inventory, or -e, sets keyops_vault. A test has an inventory
       of its own, without it.
@@ -26,25 +26,25 @@
     search:
       paths: []
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_testing_host
+  register: __keyops_testing_host
 
 - name: Refuse a host that has archived keys elsewhere
   ansible.builtin.assert:
-    that: keyops_testing_elsewhere | length == 0
+    that: __keyops_testing_elsewhere | length == 0
     fail_msg: >-
-      {{ inventory_hostname }} has archived keys in another vault ({{ keyops_testing_elsewhere | join(', ') }}), so it is in use, or left
+      {{ inventory_hostname }} has archived keys in another vault ({{ __keyops_testing_elsewhere | join(', ') }}), so it is in use, or left
       from an earlier test. Test with a new host.
     quiet: true
   vars:
-    keyops_testing_archived: "{{ keyops_testing_log.events | map(attribute='on_keys') | flatten | map(attribute='key_id') }}"
-    keyops_testing_elsewhere: "{{ keyops_testing_host.receipts | map(attribute='key_id') | difference(keyops_testing_archived) }}"
+    __keyops_testing_archived: "{{ __keyops_testing_log.events | map(attribute='on_keys') | flatten | map(attribute='key_id') }}"
+    __keyops_testing_elsewhere: "{{ __keyops_testing_host.receipts | map(attribute='key_id') | difference(__keyops_testing_archived) }}"
 
 - name: Make the vault and its agents
   ansible.builtin.include_tasks: make.yml
-  when: keyops_testing_log.events | length == 0
+  when: __keyops_testing_log.events | length == 0
 
 - name: Let the host use them
   ansible.builtin.set_fact:
-    keyops_vault: "{{ keyops_testing_vault }}"
-    keyops_recovery_groups: "{{ keyops_testing_recovery_groups }}"
+    keyops_vault: "{{ __keyops_testing_vault }}"
+    keyops_recovery_groups: "{{ __keyops_testing_recovery_groups }}"
     keyops_reason: a test

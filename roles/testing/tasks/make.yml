@@ -13,13 +13,13 @@
   block:
     - name: Make the agents' keys, and the vault, whose first event names them
       keyops.lifecycle.private_key:
-        keys: "{{ keyops_testing_keys | keyops.lifecycle.key_options('private_key') }}"
-        vault: "{{ keyops_testing_vault }}"
+        keys: "{{ __keyops_testing_keys | keyops.lifecycle.key_options('private_key') }}"
+        vault: "{{ __keyops_testing_vault }}"
         state_dir: "{{ keyops_testing_dir }}"
 
     - name: Request their certificates
       keyops.lifecycle.csr:
-        keys: "{{ keyops_testing_keys | keyops.lifecycle.key_options('csr') }}"
+        keys: "{{ __keyops_testing_keys | keyops.lifecycle.key_options('csr') }}"
         state_dir: "{{ keyops_testing_dir }}"
 
     - name: Certify them

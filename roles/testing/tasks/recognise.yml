@@ -5,19 +5,19 @@
 # The first event of a vault never changes. In one that this role made, it registers the signing keys of its own agents.
 - name: Read the vault's log
   keyops.lifecycle.lifecycle_log_info:
-    vault: "{{ keyops_testing_vault }}"
+    vault: "{{ __keyops_testing_vault }}"
   check_mode: true  # so that a missing vault counts as an empty one
-  register: keyops_testing_log
+  register: __keyops_testing_log
 
 - name: See whose vault it is
   ansible.builtin.assert:
-    that: keyops_testing_first_keys == keyops_testing_own_keys
+    that: __keyops_testing_first_keys == __keyops_testing_own_keys
     fail_msg: >-
-      {{ keyops_testing_vault.path }} was not made by this role for the agents beside it, or a killed run left it unfinished. They
+      {{ __keyops_testing_vault.path }} was not made by this role for the agents beside it, or a killed run left it unfinished. They
       approve nothing there. Name a new folder in keyops_testing_dir, or let Molecule remove its own (molecule destroy).
     quiet: true
   vars:
-    keyops_testing_first_keys: "{{ keyops_testing_log.events[0].on_keys | map(attribute='key_id') | sort }}"
-    keyops_testing_certificates: "{{ query('ansible.builtin.fileglob', keyops_testing_dir ~ '/*-signing.pem') }}"
-    keyops_testing_own_keys: "{{ query('ansible.builtin.file', *keyops_testing_certificates) | map('keyops.lifecycle.key_id') | sort }}"
-  when: keyops_testing_log.events | length > 0
+    __keyops_testing_first_keys: "{{ __keyops_testing_log.events[0].on_keys | map(attribute='key_id') | sort }}"
+    __keyops_testing_certificates: "{{ query('ansible.builtin.fileglob', keyops_testing_dir ~ '/*-signing.pem') }}"
+    __keyops_testing_own_keys: "{{ query('ansible.builtin.file', *__keyops_testing_certificates) | map('keyops.lifecycle.key_id') | sort }}"
+  when: __keyops_testing_log.events | length > 0

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-keyops_testing_vault:
+__keyops_testing_vault:
   backend: sqlite
   path: "{{ keyops_testing_dir }}/vault.db"
 
-keyops_testing_recovery_groups:
+__keyops_testing_recovery_groups:
   - name: testing
     threshold: 2
     agents:
@@ -20,7 +20,7 @@ keyops_testing_recovery_groups:
         wrapping_certificate: "{{ lookup('ansible.builtin.file', keyops_testing_dir ~ '/agent-2-wrapping.pem') }}"
 
 # The agents' keys have no passphrase: it would lie beside them.
-keyops_testing_keys:
+__keyops_testing_keys:
   - key: "{{ keyops_testing_dir }}/agent-1-encryption.key"
     usage: key_agreement
     algorithm: ec-p256

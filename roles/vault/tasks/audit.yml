@@ -13,15 +13,15 @@
           type: file
           options:
             file_path: "{{ keyops_vault_audit_file }}"
-  register: keyops_vault_audited
+  register: __keyops_vault_audited
   failed_when:
-    - keyops_vault_audited is failed
-    - keyops_vault_audited.error_class | default('') not in ['DeclarativeOnly', 'VaultForbidden']
+    - __keyops_vault_audited is failed
+    - __keyops_vault_audited.error_class | default('') not in ['DeclarativeOnly', 'VaultForbidden']
 
 - name: Say how the server wants it
   ansible.builtin.fail:
     msg: "{{ lookup('ansible.builtin.template', 'audit.hcl.j2') }}"
-  when: keyops_vault_audited.error_class | default('') == 'DeclarativeOnly'
+  when: __keyops_vault_audited.error_class | default('') == 'DeclarativeOnly'
 
 - name: Say who can look
   ansible.builtin.fail:
@@ -29,4 +29,4 @@
       This credential may not look at the server's audit devices, which are known in its root namespace only. Ask its
       administrator whether there is one, and go on with keyops_vault_audit: false; or give a credential of the root
       namespace that may read sys/audit.
-  when: keyops_vault_audited.error_class | default('') == 'VaultForbidden'
+  when: __keyops_vault_audited.error_class | default('') == 'VaultForbidden'

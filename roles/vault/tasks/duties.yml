@@ -6,11 +6,11 @@
   keyops.lifecycle.vault_settings:
     vault: "{{ keyops_vault_admin }}"
     settings: "{{ lookup('ansible.builtin.template', 'settings.yml.j2') | from_yaml }}"
-    secret_id_of: "{{ keyops_vault_lasting | first | default(omit) }}"
-  register: keyops_vault_made
+    secret_id_of: "{{ __keyops_vault_lasting | first | default(omit) }}"
+  register: __keyops_vault_made
   vars:
     # All but the destroyer's secret IDs are good for the same time.
-    keyops_vault_lasting: >-
+    __keyops_vault_lasting: >-
       {{ (keyops_vault_duties | reject('eq', 'destroyer') | list
           + keyops_vault_agents | map(attribute='agent_id') | map('regex_replace', '^', 'agent-') | list)
          | map('regex_replace', '^', 'auth/' ~ keyops_vault_auth_mount ~ '/role/' ~ keyops_vault_prefix ~ '-') | list }}
@@ -18,11 +18,11 @@
 - name: Tell how long secret IDs are good
   ansible.builtin.debug:
     msg: >-
-      {{ 'A new secret ID is good for ever.' if keyops_vault_made.secret_id_seconds == 0 else
-         'A new secret ID is good for %g %s.' % ((keyops_vault_made.secret_id_seconds / unit.value) | round(1), unit.key) }}
+      {{ 'A new secret ID is good for ever.' if __keyops_vault_made.secret_id_seconds == 0 else
+         'A new secret ID is good for %g %s.' % ((__keyops_vault_made.secret_id_seconds / unit.value) | round(1), unit.key) }}
   vars:
     # The largest of which there are two.
     unit: >-
       {{ {'days': 86400, 'hours': 3600, 'minutes': 60} | dict2items
-         | selectattr('value', 'le', keyops_vault_made.secret_id_seconds / 2) | first | default({'key': 'seconds', 'value': 1}) }}
-  when: keyops_vault_made.secret_id_seconds is not none
+         | selectattr('value', 'le', __keyops_vault_made.secret_id_seconds / 2) | first | default({'key': 'seconds', 'value': 1}) }}
+  when: __keyops_vault_made.secret_id_seconds is not none

@@ -6,13 +6,13 @@
   keyops.lifecycle.vault_settings:
     vault: "{{ keyops_vault_admin }}"
     settings:
-      - path: sys/mounts/{{ keyops_vault_mount }}
+      - path: sys/mounts/{{ __keyops_vault_mount }}
         data:
           type: kv
           options:
             version: "2"
       # An object has one version, and is written only by who says that there is none.
-      - path: "{{ keyops_vault_mount }}/config"
+      - path: "{{ __keyops_vault_mount }}/config"
         data:
           cas_required: true
           max_versions: 1
@@ -26,6 +26,6 @@
         data:
           max_lease_ttl: "{{ keyops_vault_secret_id_ttl }}"
     readme: true
-  register: keyops_vault_engine
+  register: __keyops_vault_engine
   vars:
-    keyops_vault_mount: "{{ keyops_vault_admin.mount | default('keyops') }}"
+    __keyops_vault_mount: "{{ keyops_vault_admin.mount | default('keyops') }}"

@@ -71,7 +71,8 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
     key = {"key": f"{tmp_path}/a.key", "usage": "signature", "algorithm": "ec-p256"}
     policy = "{{ lookup('file', 'policy.yml') | from_yaml }}"
     tasks = [
-        {"set_fact": {"keyops_delivered_keys": []}},  # as the role deliver leaves it
+        {"set_fact": {"__keyops_delivered_keys": []}},  # as the role deliver leaves it
+        {"set_fact": {"keyops_log_head": {}}},  # as a workflow passes it on
         {"set_fact": {"keyops_request": {"request_id": "0"}}},  # for the role testing
         {CHECK: {"strict": True}},
         {"keyops.lifecycle.private_key": {"keys": [key], "policy": policy, "state_dir": f"{tmp_path}/state"}},
@@ -87,10 +88,10 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
             }
         },
     ]
-    play = {"hosts": "localhost", "gather_facts": False, "ignore_errors": True, "vars": {"keyops_successors": []}}
+    play = {"hosts": "localhost", "gather_facts": False, "ignore_errors": True, "vars": {"keyops_rotation": []}}
     (tmp_path / "play.json").write_text(json.dumps([{**play, "tasks": tasks}]))
-    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", "keyops_issuers=ca"]
+    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", "keyops_switched=ca"]
     text = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=300).stdout
-    assert set(re.findall(r"(keyops_\w+) \(localhost\)", text)) == {"keyops_issuers", "keyops_successors"}
+    assert set(re.findall(r"(keyops_\w+) \(localhost\)", text)) == {"keyops_switched", "keyops_rotation"}
     assert "InventoryMistake" in text and "PolicyError" in text and not (tmp_path / "a.key").exists()
     assert (tmp_path / "b.key").exists(), "a written null means no policy"

@@ -35,28 +35,28 @@ def keys_of(number: int) -> list[dict]:
 def rotated(keys: list[dict]) -> dict:
     """All of them are due."""
     rows = [{"key": item["key"], "next": f"{item['key']}.next", "state": "due"} for item in keys]
-    return {"keyops_rotation": {"results": rows}, "keyops_rotation_keys": key_options(keys, "key_rotation")}
+    return {"keyops_rotation": {"results": rows}, "__keyops_rotation_keys": key_options(keys, "key_rotation")}
 
 
 def recovered(keys: list[dict]) -> dict:
     """All of them were lost."""
     rows = [{"key_id": item["key"], "revisions": [{"host": "mail1", "place": item["key"]}]} for item in keys]
-    return {"keyops_requested": {"results": rows}, "inventory_hostname": "post", "keyops_former_host": "mail1"}
+    return {"__keyops_requested": {"results": rows}, "inventory_hostname": "post", "keyops_former_host": "mail1"}
 
 
 def certified(keys: list[dict]) -> dict:
     """All of them want a certificate of one issuer."""
     asked = {"certificates": keys}
     results = {"results": [{"changed": True}] * len(keys)}
-    return {"keyops_issuers": [asked], "keyops_asked": asked, "keyops_certificates": results}
+    return {"__keyops_issuers": [asked], "__keyops_asked": asked, "__keyops_certificates": results}
 
 
 @pytest.mark.parametrize(
     ("role", "name", "variables"),
     [
-        ("rotate", "keyops_successors", rotated),
-        ("recovery", "keyops_places", recovered),
-        ("certify", "keyops_uncertified", certified),
+        ("rotate", "__keyops_successors", rotated),
+        ("recovery", "__keyops_places", recovered),
+        ("certify", "__keyops_uncertified", certified),
     ],
 )
 def test_ten_times_the_keys_are_ten_times_the_work(

@@ -108,7 +108,7 @@ def test_packages(played: dict[str, list[dict]], name: str) -> None:
 
 
 def test_the_other_distributions_names() -> None:
-    table = yaml.safe_load((CHECKOUT / "roles/prepare/vars/main.yml").read_text())["keyops_distributions"]
+    table = yaml.safe_load((CHECKOUT / "roles/prepare/vars/main.yml").read_text())["__keyops_distributions"]
     assert {name: table[name]["packages"] for name in LIBRARIES if name != "zypper"} == {
         name: packages for name, packages in LIBRARIES.items() if name != "zypper"
     }

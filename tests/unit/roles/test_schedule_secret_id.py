@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from job_place import Place
 
-from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.vault.scripted_server import (
+from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import (
     Request,
     ScriptedServer,
 )

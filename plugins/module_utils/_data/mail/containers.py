@@ -19,6 +19,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _memory_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    archive_marks,
     compression,
     encrypted_marks,
     optional_programs,
@@ -27,18 +28,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 
 TNEF, OUTLOOK, OUTLOOK_FOLDER, RIGHTS_MANAGED, DOVECOT, OPENPGP = "tnef", "msg", "pst", "rpmsg", "dbox", "pgp"
 ARCHIVE = "zip"
-ZIP, _TAR, _TAR_AT = b"PK\x03\x04", b"ustar", 257
-#: How the first file in a .zip is called that is a document or a program.
-_DOCUMENTS = (b"[Content_Types].xml", b"mimetype", b"META-INF/", b"_rels/", b"docProps/")
 _BEGINNINGS = {
     b"\x78\x9f\x3e\x22": TNEF,
     b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1": OUTLOOK,
     b"!BDN": OUTLOOK_FOLDER,
-    ZIP: ARCHIVE,
+    archive_marks.ZIP: ARCHIVE,
     encrypted_marks.RIGHTS_MANAGED: RIGHTS_MANAGED,
     **compression.BEGINNINGS,
 }
-_LONGEST = max(map(len, _BEGINNINGS))
 #: The same in base64, whose last digit depends on what follows.
 _ANY = re.compile(
     b"|".join(re.escape(form) for mark in _BEGINNINGS for form in (mark, base64.b64encode(mark)[: len(mark) * 8 // 6]))
@@ -78,22 +75,10 @@ def recognise(content: bytes) -> str:
     """The format of a file; empty when it is none of these."""
     for mark, kind in _BEGINNINGS.items():
         if content.startswith(mark):
-            return "" if kind == ARCHIVE and not begins_archive(content) else kind
+            return "" if kind == ARCHIVE and not archive_marks.begins_archive(content) else kind
     if _PGP.match(content):
         return OPENPGP
     return DOVECOT if _DBOX.match(content) else ""
-
-
-def begins_archive(begin: bytes) -> bool:
-    """Whether a file that begins so is an archive; what compression it has is off already."""
-    if begin[_TAR_AT : _TAR_AT + len(_TAR)] == _TAR:
-        return True
-    return begin.startswith(ZIP) and not is_document(begin)
-
-
-def is_document(begin: bytes) -> bool:
-    """Whether a .zip is the document of an office program, or a program: one file for its reader."""
-    return begin[30:].startswith(_DOCUMENTS)
 
 
 def refuse(kind: str, content: bytes = b"") -> None:

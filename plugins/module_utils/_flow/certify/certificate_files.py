@@ -5,7 +5,7 @@
 """Reads the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
 
 Any encoding that certificate_reading.py supports is accepted. Only certificates and CSRs leave the host, as PEM; the
-controller validates them (plugin_utils/issued.py).
+controller validates them (plugin_utils/_certificates/issued.py).
 """
 
 from __future__ import annotations

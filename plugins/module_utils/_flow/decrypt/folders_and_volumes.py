@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.whole_files import require_unchanged
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt.mailboxes import Job
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt.source_job import Job
 
 
 def recover(job: Job, progress: Progress) -> None:

@@ -232,7 +232,7 @@ class Work:
 
     def _decrypt_many(self, number: int, source: Source) -> None:
         # Not at the top: single mails need nothing of mailboxes and volumes.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import mailboxes
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import mailboxes, source_job
 
         self._progress.begin(source.src)
         check_mode, path = self._task.check_mode, earlier_outcomes.name_items_file(self._state_dir, source)
@@ -240,7 +240,7 @@ class Work:
             with streamed_output.written_or_not(path, check_mode) as items:
                 tally = Tally(source.src, items.write)
                 keep = functools.partial(self._keep, number, source, tally, items)
-                job = mailboxes.Job(source, self._keys, check_mode, self._state_dir, tally, keep)
+                job = source_job.Job(source, self._keys, check_mode, self._state_dir, tally, keep)
                 try:
                     mailboxes.recover(job, self._progress)
                 finally:

@@ -35,8 +35,6 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_FORMATS_WITH_PASSWORD = ("pkcs12", "pkcs8")
-
 
 @dataclass(frozen=True)
 class Handover:

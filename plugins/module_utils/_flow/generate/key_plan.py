@@ -247,6 +247,12 @@ def list_differences(wish: Wish, existing: ExistingKey) -> list[str]:
     return different
 
 
+def relies_on_archive(decision: Decision) -> bool:
+    """Whether the decision destroys a key that must stay recoverable from its archive."""
+    destroys = decision.action in ("replace", "remove")
+    return destroys and not decision.wish.destroy_unarchived and needs_archive(decision.present_key)
+
+
 def needs_archive(existing: ExistingKey) -> bool:
     """Whether the key may only go when its archive is confirmed: unless it is known to sign, it may have encrypted."""
     if existing.usage in usage_attribute.USAGE_BITS:

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.ke
     ExistingKey,
     Wish,
     list_differences,
-    needs_archive,
+    relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
     WIDEST_MODE,
@@ -132,7 +132,7 @@ class Files:
             raise KeyExists(f"{wish.key}: {error}; it is neither replaced nor removed") from error
 
     def prove(self, wish: Wish, existing: ExistingKey) -> bytes | None:
-        """A signing key's statement that it signs (_keys/signing_proof.py)."""
+        """A signing key's statement that it signs (_statements/signing_proof.py)."""
         private_key = key_file.check_fully(key_file.load(existing.present_file.content, wish.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
@@ -191,11 +191,7 @@ class _New:
 def _require_archived_itself(decision: Decision) -> None:
     """Archives are confirmed by key ID, which comes from the public half: the private half must be that key."""
     wish = decision.wish
-    if (
-        decision.action not in ("replace", "remove")
-        or wish.destroy_unarchived
-        or not needs_archive(decision.present_key)
-    ):
+    if not relies_on_archive(decision):
         return
     try:
         key_file.check_fully(key_file.load(decision.present_key.present_file.content, wish.passphrase))

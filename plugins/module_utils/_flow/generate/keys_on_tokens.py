@@ -243,7 +243,7 @@ class Tokens:
             )
 
     def prove(self, wish: Wish, existing: ExistingKey) -> bytes | None:
-        """A signing key's statement that it signs (_keys/signing_proof.py), signed in the token."""
+        """A signing key's statement that it signs (_statements/signing_proof.py), signed in the token."""
         with named(wish.key):
             return signing_proof.prove(
                 card.make_usable(existing.token.private, self._open(wish).pin), existing.facts.key_id

@@ -30,8 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.ke
     ExistingKey,
     Wish,
     decide,
-    needs_archive,
     read_wishes,
+    relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.keys_in_files import Files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import Fl
 def run(task: HostTask) -> FlowResult:
     """The whole process.
 
-    Without a step, the result's relay is ``{"proofs": {key_id: base64}}`` (see _keys/signing_proof.py), or
+    Without a step, the result's relay is ``{"proofs": {key_id: base64}}`` (see _statements/signing_proof.py), or
     ``{"unconfirmed": [{"key", "key_id", "sealed_key"}]}``, and then nothing was changed. With the step ``confirmed``,
     the task's relay ``{"confirmed": {key_id: sealed_key}}`` names the records that the controller has found in the
     vault; ``sealed_key`` is the digest in this host's receipt, or None. In both, ``"belongs": [key reference]`` of the
@@ -162,13 +162,7 @@ def _prove(wishes: Sequence[Wish], places: _Places, key_ids: list[str]) -> dict[
 
 
 def _require_confirmed(decisions: Sequence[Decision], task: HostTask) -> dict | None:
-    going = [
-        decision
-        for decision in decisions
-        if decision.action in ("replace", "remove")
-        and not decision.wish.destroy_unarchived
-        and needs_archive(decision.present_key)
-    ]
+    going = [decision for decision in decisions if relies_on_archive(decision)]
     if task.step == "confirmed":
         confirmed = task.relay.get("confirmed", {}) if isinstance(task.relay, dict) else {}
         for decision in going:

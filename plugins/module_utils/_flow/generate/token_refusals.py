@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.ke
     Decision,
     ExistingKey,
     Wish,
-    needs_archive,
+    relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open_tokens import OpenToken, named
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_halves
@@ -59,11 +59,7 @@ def list_unprotected(wish: Wish, existing: ExistingKey, token: OpenToken) -> lis
 def require_archived_itself(decision: Decision) -> None:
     """Archives are confirmed by key ID, which comes from the public half: the private half must be that key."""
     wish = decision.wish
-    if (
-        decision.action not in ("replace", "remove")
-        or wish.destroy_unarchived
-        or not needs_archive(decision.present_key)
-    ):
+    if not relies_on_archive(decision):
         return
     key = decision.present_key
     with named(wish.key):

@@ -7,7 +7,7 @@
 They are for what puts them back (key_recovery.py) and what decrypts with them (recovery_case.py).
 
 Nothing is written here. What the controller relays is not believed: the quorum's signatures, shares and the key ID
-decide (_recovery/quorum.py), and a key comes out only for the request that this host made, within its time.
+decide (_statements/quorum.py), and a key comes out only for the request that this host made, within its time.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
 
 """The certificate files of a key that is rotated, and of its successor.
 
-The controller validates the successor's certificate (process/successor_certificates.py). The switch uses it only if the
+The controller validates the successor's certificate (successor_certificates.py). The switch uses it only if the
 file is still the one that was validated, and first converts it to PEM if necessary.
 """
 

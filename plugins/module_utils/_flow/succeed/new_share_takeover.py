@@ -8,7 +8,7 @@
    somebody could have this agent open its shares of today for a prover of their own.
 2. Each share opens, and agrees with the record in everything but the threshold and the digests of the shares.
 3. All agents but the prover release their shares to it. The prover sees that all of them are right
-   (_recovery/new_shares.py), and signs for no others.
+   (_membership/new_shares.py), and signs for no others.
 
 The prover's machine has enough shares to open these keys while it does that, as the recipient's had.
 """
@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.share_check import check_share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import takeover_statement

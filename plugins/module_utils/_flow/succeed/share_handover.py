@@ -5,7 +5,7 @@
 """A leaving agent hands its shares to its successor: on the agent's own machine, with the agent's own keys.
 
 For each revision that names this agent with these keys, the share is opened, compared with the record, and sealed to
-the successor (_recovery/handed_shares.py). What the agent's keys open besides goes nowhere.
+the successor (_membership/handed_shares.py). What the agent's keys open besides goes nowhere.
 """
 
 from __future__ import annotations

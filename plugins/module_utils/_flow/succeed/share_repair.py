@@ -6,7 +6,7 @@
 
 All but one release their shares to that one, the recipient. For a lost agent its machine works out the very share that
 the agent had, which is right when it has the digest that the record has published. For a new group it makes new shares,
-which the new agents prove (_recovery/new_shares.py). While it does so, the recipient has enough shares to open each of
+which the new agents prove (new_shares.py). While it does so, the recipient has enough shares to open each of
 these keys, and that is why a quorum chooses it.
 """
 

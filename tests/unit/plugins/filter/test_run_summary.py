@@ -11,6 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_
 
 def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
     rows = [{"key": f"/{number}", "changed": True} for number in range(30)] + [{"key": "/gone", "state": "lost"}]
-    lines = run_summary(["idle", "h"], {"idle": {}, "h": {"keyops_archived": {"results": rows}}}, ["archive"], True)
+    lines = run_summary(["idle", "h"], {"idle": {}, "h": {"__keyops_archived": {"results": rows}}}, ["archive"], True)
     assert lines[:2] == ["h /gone: LOST", "h /0: would be archived"]
     assert lines[10:] == ["and 21 more"]

@@ -16,14 +16,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import explicit_curve
 
 PLUGINS = Path(__file__).parents[4] / "plugins"
-SCHEMA = PLUGINS / "plugin_utils" / "policy" / "policy.schema.json"
+SCHEMA = PLUGINS / "plugin_utils" / "_policy" / "policy.schema.json"
 #: docs/architecture.md, "Adding something", names these.
 PLACES = {
     "doc_fragments/private_key.py",
     "doc_fragments/rotation.py",
     "module_utils/_algorithms.py",
-    "plugin_utils/policy/policy.schema.json",
-    "plugin_utils/policy/profiles/default.yml",
+    "plugin_utils/_policy/policy.schema.json",
+    "plugin_utils/_policy/profiles/default.yml",
 }
 EDWARDS = ("ed25519", "ed448")
 

@@ -10,7 +10,6 @@ And the finder for the controller, under Ansible's own importer of collections.
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import sys
 import zipfile
@@ -54,27 +53,7 @@ def test_every_file_is_compiled_once(tmp_path: Path) -> None:
     )
 
 
-def test_neither_is_used_where_python_imports_by_itself() -> None:
+def test_it_is_not_used_where_python_imports_by_itself() -> None:
     hooks, finders = list(sys.path_hooks), list(sys.meta_path)
     _importing.compile_less(_importing.__spec__.loader)
     assert (sys.path_hooks, sys.meta_path) == (hooks, finders)
-
-
-def test_the_controller_keeps_what_it_has_compiled(tmp_path: Path) -> None:
-    program = """
-import json, sys
-import ansible.executor.task_queue_manager
-from ansible.plugins.loader import action_loader, init_plugin_loader
-init_plugin_loader()
-found = action_loader.get("keyops.lifecycle.private_key", class_only=True)
-prefix = "ansible_collections.keyops.lifecycle.plugins.plugin_utils."
-print(json.dumps([getattr(one, "__cached__", None) for name, one in sys.modules.items() if name.startswith(prefix)]))
-"""
-    collections = Path(_importing.__file__).parents[5]
-    environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(collections), "PYTHONPYCACHEPREFIX": str(tmp_path)}
-    done = subprocess.run(
-        [sys.executable, "-c", program], capture_output=True, text=True, check=True, env=environment, cwd=tmp_path
-    )
-    files = [file for file in json.loads(done.stdout) if file]
-    assert len(files) > 5
-    assert all(Path(file).is_file() and str(tmp_path) in file for file in files)

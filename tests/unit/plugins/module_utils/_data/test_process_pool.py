@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -70,3 +72,33 @@ def test_errors_and_dead_processes_end_the_work() -> None:
     with pytest.raises(_errors.HostError, match="ended unexpectedly"):
         results.extend(process_pool.work_in_order(killed, range(50), 2))
     assert children() == before
+
+
+def test_a_worker_killed_halfway_through_its_result_is_an_error() -> None:
+    """The case in which ProcessPoolExecutor hangs."""
+    write = os.write
+
+    def write_half(descriptor: int, content: bytes) -> int:
+        if len(content) > 1_000_000:
+            write(descriptor, content[: len(content) // 2])
+            os.kill(os.getpid(), signal.SIGKILL)
+        return write(descriptor, content)
+
+    def work(size: int) -> bytes:
+        pytest.MonkeyPatch().setattr(os, "write", write_half)  # in the worker only
+        return bytes(size)
+
+    with pytest.raises(_errors.HostError):
+        list(process_pool.work_in_order(work, [1, 3_000_000, 1], 2))
+
+
+@pytest.mark.parametrize("size", [1, 3_000_000], ids=["idle", "sending a result"])
+def test_workers_exit_when_their_parent_is_killed(size: int) -> None:
+    program = (
+        f"import os; from {process_pool.__name__} import work_in_order\n"
+        f"for result in work_in_order(bytes, [{size}] * 9, 3): os.kill(os.getpid(), 9)"
+    )
+    path = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    # The workers inherit standard output, so this returns only when the last of them has exited.
+    done = subprocess.run([sys.executable, "-c", program], stdout=subprocess.PIPE, env=path, timeout=120, check=False)
+    assert done.returncode == -signal.SIGKILL

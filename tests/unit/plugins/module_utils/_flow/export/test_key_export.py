@@ -27,7 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export import export_options, key_export
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pbes2
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 
 
 @pytest.fixture(autouse=True)

@@ -1,0 +1,72 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a module's entry file gets on the controller. No other file sees it (tests/unit/test_layers.py)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotOnOwnMachine
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+
+
+def _show_nothing(_line: str) -> None:
+    """For a task whose progress nobody watches."""
+
+
+@dataclass(frozen=True)
+class ControllerTask:
+    """One task of a play.
+
+    Attributes:
+        params: validated options with defaults, without those that name a vault; secrets are among them.
+        vault: the opened vault of the option ``vault``, or None where the module has none or the task names none.
+        check_mode: change nothing, predict.
+        host: the inventory name of the host that the module runs on (the delegated one with ``delegate_to``).
+        actor: who runs this, for the event log.
+        call: ``call(step, relay=None)`` runs the module on the host once and returns a HostReply; raises HostFailed.
+            With ``predicting=True`` it runs in check mode.
+        log_signing_key: cryptography private key object that signs events, or None; of the first vault that names one.
+        vaults: every opened vault by the name of its option.
+        policy: the option ``policy`` as the user wrote it, or None; hosts never see it.
+        inventory: the inventories of the play, as ``-i`` takes them.
+        hosts: the names of all hosts of the inventory.
+        transport: how Ansible reaches the host; ``local`` is this machine.
+        show: shows a line to the user at once, while the task goes on.
+        warn: the same for a warning.
+        expected: what belongs on the host (places.py), when it was read before; None: ask the vault.
+    """
+
+    params: dict = field(repr=False)
+    vault: Any
+    check_mode: bool
+    host: str
+    actor: str
+    call: Callable[..., HostReply] = field(repr=False)
+    log_signing_key: Any = field(default=None, repr=False)
+    vaults: Mapping[str, Any] = field(default_factory=dict, repr=False)
+    policy: Any = field(default=None, repr=False)
+    inventory: tuple[str, ...] = ()
+    hosts: Sequence[str] = ()
+    transport: str = ""
+    show: Callable[[str], None] = field(default=_show_nothing, repr=False)
+    warn: Callable[[str], None] = field(default=_show_nothing, repr=False)
+    expected: Mapping[str, str] | None = field(default=None, repr=False)
+
+    @property
+    def log(self) -> TaskLog:
+        """Writes this task's events."""
+        return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
+
+    def require_own_machine(self, module: str) -> None:
+        """Raise NotOnOwnMachine unless a module that uses an agent's keys runs on this machine."""
+        if self.transport != "local":
+            raise NotOnOwnMachine(
+                f"{module} runs on the agent's own machine only, with connection: local; it must not pass through "
+                f"another one (this task's connection is {self.transport!r})"
+            )

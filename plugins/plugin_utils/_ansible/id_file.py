@@ -1,0 +1,54 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The file of IDs and log heads on the controller (docs/formats.md).
+
+ansible-core 2.22 masks every value of an encrypted variables file wherever it occurs in output, even one digit in an
+ID. The file has only public values that the collection computed, and no option of a task.
+"""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+import json
+import os
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.known_heads import locate_state
+
+#: The path may be masked, too.
+_PAGE = "(docs/supported.md, Masked IDs)"
+_SECRETS = "ansible.module_utils.secrets"
+
+
+def record(module: str, host: str, values: Mapping[str, object], check_mode: bool) -> tuple[str | None, list[str]]:
+    """Append one line; returns the file's path, or None if nothing was written, and warnings.
+
+    A failure is a warning, because it must not stop a recovery. Check mode writes only to a file that was asked for.
+    """
+    chosen = os.environ.get("KEYOPS_ID_FILE")
+    if not values or (check_mode and not chosen):
+        return None, []
+    path = Path(chosen or locate_state() / "ids.jsonl")
+    now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    try:
+        _append(path, json.dumps({"format": "keyops-ids/1", "time": now, "module": module, "host": host, **values}))
+    except OSError as error:
+        return None, [f"{path} cannot be written ({error.strerror}); set KEYOPS_ID_FILE to a writable file"]
+    masked = [name for name, value in values.items() if _is_masked(str(value))]
+    return str(path), [f"Ansible masks part of {name} in its output; read it from {path} {_PAGE}" for name in masked]
+
+
+def _append(path: Path, line: str) -> None:
+    """With one write, so that the lines of parallel workers do not mix."""
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with os.fdopen(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600), "ab") as file:
+        file.write(f"{line}\n".encode())
+
+
+def _is_masked(text: str) -> bool:
+    return bool(importlib.util.find_spec(_SECRETS) and importlib.import_module(_SECRETS).mask_secrets(text) != text)

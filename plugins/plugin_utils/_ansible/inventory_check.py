@@ -1,0 +1,135 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Finds mistakes in the variables of a play's hosts, which Ansible itself passes over in silence:
+
+- a name with this collection's prefix that the collection does not know, or sets itself;
+- an encryption key that nobody archives, without ``archive: false`` beside it;
+- an owner's name that YAML took for a number, which is a warning only.
+
+Only what says whether a key is archived is evaluated; no value is shown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+
+#: Hosts or keys that a message names.
+_NAMED = 3
+_OWNER = "keyops_key_owner"
+
+
+@dataclass(frozen=True)
+class Host:
+    """A host and its variables.
+
+    Attributes:
+        variables: as they were written.
+        evaluated: the value of one of them in this host's context, or None.
+        given: names of those from the inventory, the command line and the user's play.
+    """
+
+    name: str
+    variables: Mapping[str, Any]
+    evaluated: Callable[[str], Any]
+    given: Collection[str] = ()
+
+
+@dataclass(frozen=True)
+class Mistake:
+    """One mistake, on all hosts that have it.
+
+    Attributes:
+        problem: ``unknown_variable`` or ``unarchived_key``.
+        name: of the variable, or the key reference.
+        nearest: the variable that was probably meant, or an empty text.
+    """
+
+    problem: str
+    name: str
+    nearest: str
+    hosts: list[str]
+
+
+def run(task: ControllerTask, hosts: Sequence[Host]) -> dict:
+    """The result of inventory_check.
+
+    Raises:
+        InventoryMistake: there is one, and the task is strict, or a host has ``keyops_strict``.
+    """
+    unknown, unarchived, unquoted = _find_mistakes(hosts)
+    texts = [variable_names.describe_unknown(mistake.name, _list_first(mistake.hosts)) for mistake in unknown] + (
+        [_report_unarchived(unarchived)] if unarchived else []
+    )
+    if texts and (task.params["strict"] or any(_is_strict(host) for host in hosts)):
+        raise InventoryMistake(f"{' '.join(texts)} With keyops_strict this is an error.")
+    warnings = [*texts, *(f"{text} ({_list_first(on)})" for text, on in unquoted.items())]
+    return {"changed": False, "results": [asdict(mistake) for mistake in (*unknown, *unarchived)], "warnings": warnings}
+
+
+def _is_strict(host: Host) -> bool:
+    # A play asks its first host whether to be strict, and the others may differ.
+    is_named = "keyops_strict" in host.variables
+    return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
+
+
+def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake], dict[str, list[str]]]:
+    """Unknown variables, keys that nobody archives, and owners that YAML may have changed."""
+    unknown: dict[str, list[str]] = {}
+    unarchived: dict[str, list[str]] = {}
+    unquoted: dict[str, list[str]] = {}
+    for host in hosts:
+        for name in variable_names.find_unknown(host.variables, host.given):
+            unknown.setdefault(name, []).append(host.name)
+        for key in _find_unarchived(host):
+            unarchived.setdefault(key, []).append(host.name)
+        for text in _report_unquoted(host):
+            unquoted.setdefault(text, []).append(host.name)
+    return (
+        [Mistake("unknown_variable", name, variable_names.find_nearest(name), on) for name, on in unknown.items()],
+        [Mistake("unarchived_key", key, "", on) for key, on in unarchived.items()],
+        unquoted,
+    )
+
+
+def _report_unquoted(host: Host) -> list[str]:
+    """Here, because a template makes a text of a number before a module gets it (ansible-core before 2.19)."""
+    owner = host.variables.get(_OWNER)
+    return typed.read({_OWNER: {"type": "str"}}, {_OWNER: owner})[1] if isinstance(owner, (int, float)) else []
+
+
+def _find_unarchived(host: Host) -> Iterator[str]:
+    """The encryption keys of a host that should be archived, and that nobody archives."""
+    keys = [item for item in host.evaluated("keyops_keys") or [] if _is_to_be_archived(item)]
+    groups = host.evaluated("keyops_recovery_groups")
+    # Groups that cannot be evaluated are no missing ones: whatever uses them fails with the cause.
+    has_groups = groups or (groups is None and host.variables.get("keyops_recovery_groups") is not None)
+    if keys and not (host.variables.get("keyops_vault") and has_groups):
+        yield from (str(item["key"]) for item in keys)
+
+
+def _is_to_be_archived(item: object) -> bool:
+    try:
+        return isinstance(item, Mapping) and "key" in item and typed.is_archived(typed.read_listed_key(item))
+    except OptionError:  # whatever uses the key fails with the cause
+        return False
+
+
+def _report_unarchived(mistakes: list[Mistake]) -> str:
+    keys = [f"{host}:{mistake.name}" for mistake in mistakes for host in mistake.hosts]
+    return (
+        f"Nobody archives {_list_first(keys)}, so what is encrypted to such a key is lost with it. Set keyops_vault "
+        "and keyops_recovery_groups for the host, or say archive: false beside the key."
+    )
+
+
+def _list_first(names: list[str]) -> str:
+    more = len(names) - _NAMED
+    return ", ".join(names[:_NAMED]) + (f" and {more} more" if more > 0 else "")

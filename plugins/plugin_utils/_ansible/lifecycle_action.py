@@ -1,0 +1,309 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The base class of all action plugins: everything between Ansible and the entry files of modules.
+
+1. Options are validated before anything happens. Mistakes are named from a masked copy, so no message quotes a secret.
+2. Every option that names a vault (``vault``, also when it comes from ``module_defaults``) is taken out and never
+   reaches a host.
+3. Modules are pipelined, or refused: without pipelining the arguments, passphrases among them, lie in a file on the
+   host, where a killed run leaves them.
+4. What a host returns is compared with its digest before any of it is used. Nothing in it sets variables, changes the
+   inventory or does anything to the terminal: a host must not rule over the play that looks at it.
+5. The task's own copy of its options is masked before anything happens, because callbacks get it with the result. So
+   are the module's options once they are in the module, because ANSIBLE_DEBUG prints them.
+6. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has what the host had
+   changed before: a key that was made exists, whatever the vault answered then.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import getpass
+import json
+import socket
+from collections.abc import Iterator, Mapping, Sequence
+from types import MappingProxyType
+from typing import Any, ClassVar
+
+from ansible import constants as C
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible.module_utils.errors import UnsupportedError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options, _supported
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    DigestMismatch,
+    FormatError,
+    KeyopsError,
+    OptionError,
+    PolicyError,
+    require_libraries,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner, is_loaded
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+
+class LifecycleAction(ModuleRunner):
+    """Base of all action plugins of the collection. Subclasses set ``argument_spec`` and ``process``."""
+
+    #: Where this is False, the module does all its work on the controller.
+    _requires_connection = True
+    _supports_check_mode = True
+    _supports_async = False
+    #: Options of the module as the user sees them (``vault`` among them where it has one).
+    argument_spec: ClassVar[dict] = {}
+    #: Without a vault the module cannot do its job.
+    vault_required = False
+    #: The vault is opened for reading, whatever the task does.
+    only_reads_vault = False
+    #: A missing vault is made. Only what starts an archive may, so that a mistyped path is noticed elsewhere.
+    may_make_vault = False
+    #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have made it.
+    presumes_vault = False
+    #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
+    recorded: ClassVar[tuple[str, ...]] = ()
+
+    #: The play's variables, as Ansible has them.
+    _variables: dict
+    #: The options as the task has them; the task itself keeps a masked copy.
+    _user_options: dict
+    #: About options that may not mean what was typed.
+    _typing_warnings: Sequence[str] = ()
+    _vaults: Sequence[Any] = ()
+    #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
+    _host_changes: Mapping[str, Any] = MappingProxyType({})
+
+    @staticmethod
+    def process(task: ControllerTask) -> dict:
+        """``run`` of the module's entry file. Modules that do all their work on the host need none."""
+        return dict(task.call(None).raw)
+
+    def run(self, tmp: Any = None, task_vars: dict | None = None) -> dict:
+        """Run the task; the module's docstring lists what happens here."""
+        self._variables = task_vars or {}
+        self._user_options = self._take_options()
+        super().run(tmp, task_vars)
+        try:
+            with contextlib.ExitStack() as vaults:
+                require_libraries()
+                if self._requires_connection:
+                    self._require_pipelining()
+                return self._finish(self.process(self._make_controller_task(vaults)))
+        except HostFailed as error:
+            return self._finish(self._explain(error.result))
+        except KeyopsError as error:
+            return self._finish(self._explain({"failed": True, "msg": str(error), "error_class": type(error).__name__}))
+
+    def _explain(self, failure: dict) -> dict:
+        """A failed result with what the host had changed by then.
+
+        It has a warning for each mistyped variable: what it was to set is missing, and may be why.
+        """
+        # Not at the top: a task that succeeds needs none of it.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
+
+        failure = {**self._host_changes, **failure, **({"changed": True} if self._host_changes else {})}
+        if "error_class" in failure:  # Ansible's headline would be the host's message, without what was added to it
+            failure.pop("exception", None)
+        mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
+        return {**failure, "warnings": [*(failure.get("warnings") or []), *mistyped]} if mistyped else failure
+
+    def _take_options(self) -> dict:
+        """The options, of which the task keeps only a masked copy."""
+        # A task that is tried again (``until``) has a new action each time, so the task itself remembers them. Nothing
+        # but its fields leaves this process.
+        masked, options = getattr(self._task, "_keyops_options", (None, {}))
+        if masked is None or masked != self._task.args:
+            options = dict(self._task.args)
+            masked = self._mask(options)
+            self._task.args = masked
+            self._task._keyops_options = (masked, options)
+        return options
+
+    def _mask(self, options: dict) -> dict:
+        """A copy of the options without secrets."""
+        return _masking.mask(self.argument_spec, options)
+
+    def _make_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask:
+        """What the process gets; its vaults are closed with ``open_vaults``."""
+        params = self._validate_options()
+        vault_options = {name: params.pop(name, None) for name in _options.list_vaults(self.argument_spec)}
+        signing_key = _log_signing_key(vault_options)
+        vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
+
+        def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+            with self._check_mode(predicting):
+                return self._call_host({**params, **changed, "policy": None}, step, relay)
+
+        return ControllerTask(
+            params=params,
+            vault=vaults.get("vault"),
+            check_mode=bool(self._task.check_mode),
+            host=str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost")),
+            actor=f"{getpass.getuser()}@{socket.gethostname()}",
+            call=call,
+            log_signing_key=signing_key,
+            vaults=vaults,
+            policy=params.get("policy"),
+            inventory=tuple(map(str, self._variables.get("ansible_inventory_sources") or ())),
+            hosts=self._variables.get("groups", {}).get("all", ()),
+            transport=getattr(self._connection, "transport", ""),
+            show=self._show,
+            warn=self._warn,
+        )
+
+    def _warn(self, text: str) -> None:
+        self._display.warning(text)
+
+    def _show(self, line: str) -> None:
+        self._display.display(line)
+
+    @contextlib.contextmanager
+    def _check_mode(self, predicting: bool) -> Iterator[None]:
+        """The module runs in check mode if the task does, or if the controller asks what would be."""
+        before = self._task.check_mode
+        self._task.check_mode = before or predicting
+        try:
+            yield
+        finally:
+            self._task.check_mode = before
+
+    def _call_host(self, params: dict, step: str | None, relay: object) -> HostReply:
+        arguments: dict = _remove_none({name: value for name, value in params.items() if name in self.argument_spec})
+        if step is not None:
+            arguments["step"] = step
+        if relay is not None:
+            arguments["relay"] = json.dumps(relay)
+        result = self.run_module(str(self._task.action), arguments, self._variables)
+        if result.get("failed") or "digest" not in result:
+            result.pop("results", None)
+            raise HostFailed({**result, "failed": True})
+        answer = result.pop("relay", None)
+        if not isinstance(result.get("results"), list):
+            raise FormatError("the host's reply has no results: see what answers there for Python, and run again")
+        if result.pop("digest") != digest_of(result["results"], answer):
+            raise DigestMismatch("what the host returned was altered on its way (its digest differs); nothing was used")
+        if result.get("changed") and not self._task.check_mode:
+            changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
+            self._host_changes = {**self._host_changes, **changes}
+        return HostReply(bool(result.get("changed")), result["results"], answer, result)
+
+    def forget_secrets(self, options: dict) -> None:
+        """Mask the secrets among the options of a module, in place: the module has them by now."""
+        own = {name: value for name, value in options.items() if name in self.argument_spec}
+        options.update(_masking.mask(self.argument_spec, own))
+        if "relay" in options:  # the key of a post-quantum layer may be in it
+            options["relay"] = _masking.MASK
+
+    def _require_pipelining(self) -> None:
+        """Raise OptionError unless the arguments can go to the host through a pipe."""
+        become = self._connection.become
+        if any(kind.__module__.startswith("ansible_mitogen.") for kind in type(self._connection).__mro__):
+            raise OptionError(
+                "Mitogen is unsupported, because its debug log contains module arguments, including passphrases; run "
+                "this play with strategy: linear, or set ANSIBLE_STRATEGY=linear"
+            )
+        if self._task.async_val or C.DEFAULT_KEEP_REMOTE_FILES:
+            raise OptionError(
+                "async and ANSIBLE_KEEP_REMOTE_FILES would leave passphrases in files on the host: remove them"
+            )
+        if not self._connection.has_pipelining or (become and not getattr(become, "pipelining", become.name != "su")):
+            raise OptionError(
+                f"the connection {self._connection.transport!r} with this become method cannot pipeline modules, so "
+                "passphrases would lie in files on the host; use ssh, local, docker, podman or another that can, and "
+                "sudo or doas"
+            )
+
+    def _validate_options(self) -> dict:
+        spec = self.argument_spec
+        for name, secret in _masking.find_secrets(spec, self._user_options):
+            # Converted, 0123 would be another passphrase than the one that was written.
+            if not isinstance(secret, str) or secret == _masking.MASK:
+                raise OptionError(f"{name}: it must be a text, so put it in quotes (and a masked one is no passphrase)")
+        options, self._typing_warnings = typed.read(spec, self._user_options)
+        if options.get("policy", {}) in (None, "") and is_loaded(self._task, "policy", self._variables):
+            raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
+        validation = ArgumentSpecValidator(spec).validate(options)
+        if validation.error_messages:
+            # Validated once more without secrets, which Ansible's messages quote.
+            masked = ArgumentSpecValidator(spec).validate(self._mask(options))
+            raise OptionError("; ".join(map(_make_validation_message, masked.errors)) or "a secret is malformed")
+        return validation.validated_parameters
+
+    def _open(self, open_vaults: contextlib.ExitStack, name: str, options: dict | None) -> Any:
+        """The vault of one option, which is closed with ``open_vaults``; None without one."""
+        _mistaken_secrets.refuse_in_header(f"{name}.token", (options or {}).get("token"))
+        with naming_option(name):
+            vault = self._open_vault(name, options)
+        if vault is not None:
+            open_vaults.callback(vault.close)
+            self._vaults = [*self._vaults, vault]
+        return vault
+
+    def _open_vault(self, _name: str, options: dict | None) -> Any:
+        if options is None:
+            if self.vault_required:
+                raise OptionError(
+                    "vault: is missing; for the embedded one give vault: {backend: sqlite, path: /path/to/vault.db}"
+                )
+            return None
+        check_mode = bool(self._task.check_mode)
+        make = self.may_make_vault or (self.presumes_vault and check_mode)
+        return open_vault(options, check_mode or self.only_reads_vault, make=make)
+
+    def _record(self, result: dict) -> dict:
+        # Not at the top: few modules record anything.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
+
+        values = {name: result[name] for name in self.recorded if result.get(name) is not None}
+        module, host = str(self._task.action).rpartition(".")[2], str(self._variables.get("inventory_hostname"))
+        path, warnings = id_file.record(module, host, values, bool(self._task.check_mode))
+        warnings = [*(result.get("warnings") or []), *warnings]
+        return {**result, **({"id_file": path} if path else {}), **({"warnings": warnings} if warnings else {})}
+
+    def _finish(self, result: dict) -> dict:
+        """The result without internal members, with masked options."""
+        result = self._record(result) if self.recorded else result
+        internal = {"relay", "digest"}.difference(self.recorded)
+        result = {name: value for name, value in result.items() if name not in internal}
+        result["invocation"] = {"module_args": self._mask(self._user_options)}
+        untested = _supported.list_remarks("the controller", _supported.CONTROLLERS)
+        breaks = _mistaken_secrets.make_warnings(self.argument_spec, self._user_options)
+        storage = [text for vault in self._vaults for text in vault.warnings()]
+        warnings = [*untested, *self._typing_warnings, *breaks, *storage]
+        if warnings:
+            result["warnings"] = [*warnings, *(result.get("warnings") or [])]
+        return result
+
+
+def _log_signing_key(vaults: Mapping[str, dict | None]) -> Any:
+    """The key that signs events: that of the first vault whose options name one."""
+    for name, options in vaults.items():
+        path = (options or {}).get("log_signing_key")
+        if options and path:
+            # Not at the top: few vaults name a key, and every play would load what reads one.
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
+
+            return read_private_key(path, options.get("log_signing_key_passphrase"), f"{name}.log_signing_key")
+    return None
+
+
+def _make_validation_message(error: Exception) -> str:
+    """Ansible's message about a wrong option; of an unsupported option it names only the supported ones."""
+    message = str(error)
+    if isinstance(error, UnsupportedError) and "nsupported" not in message:
+        return f"unsupported option {message}"
+    return message
+
+
+def _remove_none(value: Any) -> Any:
+    """The options without those that were left out, in suboptions too: None is no choice of an option."""
+    if isinstance(value, dict):
+        return {name: _remove_none(item) for name, item in value.items() if item is not None}
+    return [_remove_none(item) for item in value] if isinstance(value, list) else value

@@ -1,0 +1,116 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Options as people type them, and as spreadsheets and inventories export them, become ours here and nowhere else.
+
+- A form that can mean one thing only is taken: ``RSA-3072`` is ``rsa-3072``, ``24 h`` is ``24h``.
+- What would have to be guessed is refused, with the option, the value and a form that works.
+- What a play may rely on goes on meaning the same, with a warning.
+- A secret is left as it is, and no message shows it.
+
+How single values are read is in typed_values.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values
+
+#: Mistakes that one message names.
+_NAMED = 5
+#: What decides about a key in a list like ``keyops_keys``, whichever module it then goes to.
+_LISTED_KEY = {
+    "usage": {"type": "str", "choices": _options.USAGES},
+    "algorithm": {"type": "str", "choices": _options.ALGORITHMS},
+    "state": _options.NEW_KEYS["keys"]["options"]["state"],
+    "archive": _options.KEY_ON_TOKEN["archive"],
+}
+
+
+@dataclass(frozen=True)
+class _Remarks:
+    """What is to be said about the options of one task."""
+
+    mistakes: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+def read(spec: dict, options: Mapping) -> tuple[dict, list[str]]:
+    """The options that a task gives, as the argument spec means them, and warnings.
+
+    Raises:
+        OptionError: some cannot be read without guessing.
+    """
+    remarks = _Remarks()
+    options = _read_suboptions(spec, options, "", remarks)
+    if mistakes := list(dict.fromkeys(remarks.mistakes)):
+        more = f"; and {len(mistakes) - _NAMED} more" if len(mistakes) > _NAMED else ""
+        raise OptionError("; ".join(mistakes[:_NAMED]) + more)
+    return options, list(dict.fromkeys(remarks.warnings))
+
+
+def require_keys(keys: object) -> None:
+    """Raise OptionError unless it is a list like ``keyops_keys``."""
+    if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
+        raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
+
+
+def read_listed_key(item: Mapping) -> dict:
+    """An item of a list like ``keyops_keys``, with what decides about the key as the modules mean it.
+
+    Raises:
+        OptionError: it cannot be read without guessing.
+    """
+    decisive = {name: item[name] for name in _LISTED_KEY if name in item}
+    return {**item, **read(_LISTED_KEY, decisive)[0]}
+
+
+def is_archived(item: Mapping) -> bool:
+    """Whether an item that ``read_listed_key`` has read is a key for the archive."""
+    return (
+        item.get("usage") in usage_attribute.NONSIGNING
+        and item.get("state", "present") == "present"
+        and item.get("archive") != "never"
+    )
+
+
+def _read_suboptions(spec: dict, options: Mapping, place: str, remarks: _Remarks) -> dict:
+    return {
+        name: _read_option(spec[name], value, f"{place}{name}", remarks) if name in spec else value
+        for name, value in options.items()
+    }
+
+
+def _read_option(option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
+    if value is None or option.get("no_log"):
+        return value
+    if option.get("type") != "list":
+        return _read_single(option, value, name, remarks)
+    items = _try_reading(typed_values.read_list, option, value, name, remarks)
+    if not isinstance(items, list):
+        return items
+    single = {**option, "type": option.get("elements", "raw")}
+    names = [name] if len(items) == 1 else [f"{name}[{number}]" for number in range(len(items))]
+    return [_read_single(single, item, each, remarks) for item, each in zip(items, names)]
+
+
+def _read_single(option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
+    if "options" in option and isinstance(value, Mapping):
+        return _read_suboptions(option["options"], value, f"{name}.", remarks)
+    return _try_reading(typed_values.read_single, option, value, name, remarks)
+
+
+def _try_reading(reader: Callable, option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
+    """What the reader makes of the value; of a mistake the user learns together with all others."""
+    try:
+        return reader(option, value, name, remarks.warnings.append)
+    except OptionError as error:
+        remarks.mistakes.append(str(error))
+        return value

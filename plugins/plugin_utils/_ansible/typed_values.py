@@ -1,0 +1,215 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""How single values of options are read (typed.py): by what the argument spec says, and by the option's name.
+
+Each reader returns the value as the modules mean it, warns where a play may rely on something else than was probably
+meant, and raises OptionError for what has no certain meaning.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_times
+
+_LINE_ENDS = "\r\n"
+_SURROGATE = re.compile("[\ud800-\udfff]")
+
+#: What else stands for a choice, without the difference of case, blanks, dashes and underscores.
+_SYNONYMS = {
+    "usage": {"keyencipherment": "key_transport"},
+    "algorithm": {
+        **{name[3:]: name for name in ALGORITHMS if name.startswith("ec-")},
+        **dict.fromkeys(("nistp256", "prime256v1", "secp256r1"), "ec-p256"),
+        **dict.fromkeys(("nistp384", "secp384r1"), "ec-p384"),
+        **dict.fromkeys(("nistp521", "secp521r1"), "ec-p521"),
+    },
+    "tls_feature": {"muststaple": "status_request"},
+    "archive": {**dict.fromkeys(("true", "yes", "on"), "required"), **dict.fromkeys(("false", "no", "off"), "never")},
+}
+#: Said where a value is none of the choices.
+_HINTS = {
+    "usage": "; one key has one usage: to decrypt, key_transport if it is RSA, and key_agreement otherwise",
+    "archive": "; true and false are taken, too",
+}
+
+#: Kinds of subject alternative names.
+_KINDS = {kind.lower(): kind for kind in ("DNS", "email", "IP", "URI", "UPN", "otherName")} | {"ipaddress": "IP"}
+
+_DIGESTS = ("request_id", "freeze_id", "key_id", "key_ids", "digest", "fingerprint")
+_OWNERS = ("key_owner", "expected_owner")
+#: Numbers are what they mean.
+_NUMBERS = ("owner", "group", "mode", "limit")
+#: Texts that are read by people, or that say what is there already: blanks around them are harmless, or their own.
+_FREE = ("reason", "title", "public_key", "src", "files", "places")
+#: Files without which a vault is used all the same, but without what they are for: an authority of one's own, signed
+#: events.
+_NEVER_EMPTY = ("ca_cert", "log_signing_key")
+
+
+def read_list(option: dict, value: Any, name: str, _warn: typed_times.Warn) -> Any:
+    """A list; what stands alone is its only item, and a text has its items between commas."""
+    if isinstance(value, (list, tuple)):
+        return list(value)
+    if isinstance(value, (bool, int, float)) or value == "":
+        raise OptionError(f"{name}: it must be a list; leave it out, or give [], for none")
+    if not isinstance(value, str):
+        return [value]
+    if option.get("elements") == "dict":
+        return value if _is_dictionary(value) else [value]  # Ansible takes the text apart
+    # A certificate is one item, whatever commas are in the text around it.
+    return [value] if pem.looks_like_pem(value) else [item.strip() for item in value.split(",")]
+
+
+def read_single(option: dict, value: Any, name: str, warn: typed_times.Warn) -> Any:
+    """One value of any type but a list."""
+    kind, last = option.get("type", "str"), re.sub(r".*\.|\[\d+\]$", "", name)
+    if kind == "int" and isinstance(value, bool):
+        raise OptionError(f"{name}: it must be a number, and yes, no, true and false are none")
+    if kind == "dict" and not _is_dictionary(value):
+        raise OptionError(f"{name}: it must be a dictionary, written like {{{_find_first_member(option)}: ...}}")
+    if kind == "int" and last in typed_times.DAYS and isinstance(value, str):
+        return typed_times.read_days(value, name)
+    if kind == "dict" and last == "data" and isinstance(value, Mapping):
+        return typed_times.read_leases(value, name, warn)
+    if kind == "raw":
+        return _read_subject(value, name, warn) if last == "subject" else value
+    if kind not in ("str", "path"):
+        return value
+    if "choices" in option:
+        return _read_choice(option, value, name, last)
+    return _read_text(kind, _read_converted(value, name, last, warn), name, last, warn)
+
+
+def _is_dictionary(value: Any) -> bool:
+    """Whether it is one, or a text that Ansible makes one of: JSON, or ``name=value``."""
+    return isinstance(value, Mapping) or (isinstance(value, str) and ("=" in value or value.lstrip()[:1] == "{"))
+
+
+def _find_first_member(option: dict) -> str:
+    """The member that such a dictionary is mostly about."""
+    members = option.get("options") or {"name": {}}
+    return next((name for name, member in members.items() if member.get("required")), next(iter(members)))
+
+
+def _read_choice(option: dict, value: Any, name: str, last: str) -> Any:
+    choices = {_fold(choice): choice for choice in option["choices"]}
+    word = _fold(str(value))
+    meant = choices.get(word) or choices.get(_fold(_SYNONYMS.get(last, {}).get(word, "")))
+    if meant or isinstance(value, bool):  # Ansible knows which choice a boolean is
+        return meant or value
+    raise OptionError(f"{name}: {show(value)} is none of {', '.join(option['choices'])}{_HINTS.get(last, '')}")
+
+
+def _fold(word: str) -> str:
+    return re.sub(r"[\s_-]", "", word).lower()
+
+
+def _read_converted(value: Any, name: str, last: str, warn: typed_times.Warn) -> str:
+    """The text that a value is, with a warning where YAML may have changed what was typed."""
+    if isinstance(value, str):
+        return value
+    if isinstance(value, (list, tuple)) and last == "to":
+        return ", ".join(map(str, value))  # as the header of a mail has several recipients
+    if isinstance(value, (list, tuple, dict)):
+        kind = "dictionary" if isinstance(value, dict) else "list"
+        form = (
+            "; put it in quotes, or leave out the blank behind the colon"
+            if len(value) == 1 and kind == "dictionary"
+            else ""
+        )
+        raise OptionError(f"{name}: it must be one text, and not a {kind}{form}")
+    if last == "mode" and isinstance(value, int):
+        return _read_mode(value, name)
+    if isinstance(value, (bool, int, float)) and last not in (*_NUMBERS, *typed_times.PERIODS):
+        warn(
+            f"{name}: it was given without quotes, and is read as {str(value)!r}. Put it in quotes, as it is to be: "
+            "YAML makes 7 of 007, 750 of 12:30 and True of yes"
+        )
+    return str(value)
+
+
+def _read_mode(value: int, name: str) -> str:
+    """The octal digits 640, written as a number. YAML makes 416 of 0640, which would be another mode."""
+    digits = str(value)
+    is_octal = not set(digits) - set("01234567") and len(digits) in (3, 4)
+    owner, group, others = (int(digit) for digit in digits[-3:]) if is_octal else (0, 1, 1)
+    if group & ~owner or others & ~group:
+        raise OptionError(f"{name}: without quotes, YAML makes {value} of it; write it like '{value:04o}'")
+    return digits
+
+
+def _read_text(kind: str, text: str, name: str, last: str, warn: typed_times.Warn) -> str:
+    if last in typed_times.PERIODS:
+        return typed_times.read_period(text, name, last, warn)
+    if last == "before":
+        return typed_times.read_moment(text, name)
+    if last in _DIGESTS:
+        return re.sub(r"[\s:]", "", text).lower()
+    if last == "subject_alt_name":
+        kind, colon, rest = text.partition(":")
+        text = f"{_KINDS.get(_fold(kind), kind)}{colon}{rest.lstrip()}"
+    if last == "extended_key_usage":
+        # Not at the top: few tasks ask for a certificate.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
+
+        return next((name for name in EXTENDED_KEY_USAGES if name.lower() == _fold(text)), text)
+    if last in _OWNERS:
+        return _read_owner(text, name, warn)
+    if text == "" and last in _NEVER_EMPTY:
+        raise OptionError(f"{name}: it is empty; name the file, or leave it out")
+    if kind != "path" and pem.looks_like_pem(text):
+        # What is no UTF-8 in a file (UTF-16, a name in Latin 1) comes as surrogates, and Ansible takes none back.
+        is_clean = "\0" not in text and not _SURROGATE.search(text)
+        return text if is_clean else pem.remove_nuls(text).decode("utf-8", "replace")
+    if last not in _FREE:
+        refuse_blanks([text], name)
+    if last == "state_dir" and text and text[0] not in ("/", "~", "$"):
+        raise OptionError(f"{name}: {show(text)} is no absolute path; write it like /var/lib/keyops")
+    return text
+
+
+def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
+    """A distinguished name, which subjects.py reads."""
+    parts = value if isinstance(value, Mapping) else {"": value}
+    for attribute, texts in parts.items():
+        place = f"{name}.{attribute}" if attribute else name
+        for text in texts if isinstance(texts, list) else [texts]:
+            refuse_blanks([text], place)
+            if isinstance(text, (int, float)) and not isinstance(text, bool):
+                _read_converted(text, place, "subject", warn)
+    return value
+
+
+def refuse_blanks(texts: Iterable[Any], name: str) -> None:
+    """Raise OptionError for a text with a blank or line break at its end, which nobody sees."""
+    for text in texts:
+        if isinstance(text, str) and text != text.strip():
+            raise OptionError(f"{name}: {show(text)} {_read_blank(text)}, which would be a part of it; take that away")
+
+
+def _read_blank(text: str) -> str:
+    where = "ends" if text != text.rstrip() else "begins"
+    edge = text[-1] if where == "ends" else text[0]
+    return f"{where} with a {'line break' if edge in _LINE_ENDS else 'blank'}"
+
+
+def _read_owner(text: str, name: str, warn: typed_times.Warn) -> str:
+    """The name of an owner, unchanged: keys may be archived for it."""
+    if text != text.strip():
+        warn(f"{name}: {show(text)} {_read_blank(text)}, so it is another owner than {show(text.strip())}")
+    if text != unicodedata.normalize("NFC", text):
+        warn(
+            f"{name}: {show(text)} has its accents as characters of their own (Unicode NFD, as macOS writes names of "
+            "files), so it is another owner than the same name as a keyboard types it"
+        )
+    return text

@@ -1,0 +1,87 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The names of the collection's variables, read from its roles and playbooks: a list beside them would fall behind.
+
+What users set stands in the roles' argument specs, or is used by a playbook that does not make it. Every other name
+with the prefix is for plays to read. Internal names begin with ``__keyops_`` and are not checked.
+"""
+
+from __future__ import annotations
+
+import difflib
+import functools
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+PREFIX = "keyops_"
+
+_COLLECTION = Path(__file__).parents[3]
+_NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
+#: An option of an argument spec of a role.
+_OPTION = re.compile(rf"^      ({PREFIX}\w+):", re.MULTILINE)
+#: What a playbook makes itself: its ``vars``, and what it registers.
+_MADE = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
+#: Results that may come back as variables: the role testing approves the request that a play names, and later jobs of a
+#: workflow get the statistics of the playbook verify_log.
+_INPUTS = {"keyops_request", "keyops_log_head"}
+
+
+def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
+    """The names with the prefix that the collection does not know, except registered results.
+
+    Args:
+        given: those that the user has set; among them, names that are only to be read count as unknown.
+    """
+    names = {name for name in variables if name.startswith(PREFIX)}
+    names = (names - _list_all()) | (names.intersection(given) - list_settable() - _INPUTS)
+    return sorted(name for name in names if not _is_registered(variables[name]))
+
+
+def _is_registered(value: object) -> bool:
+    """Whether it is the result of a task: a play may register what it likes."""
+    return isinstance(value, Mapping) and "changed" in value
+
+
+def describe_unknown(name: str, hosts: str = "") -> str:
+    """The message about an unknown name."""
+    meant = f"did you mean {find_nearest(name)}?" if find_nearest(name) else "correct its name."
+    return (
+        f"{name}{f' ({hosts})' if hosts else ''}: keyops.lifecycle has no such variable; {meant} If it is your own, "
+        f"give it another prefix than {PREFIX}."
+    )
+
+
+def find_nearest(name: str) -> str:
+    """The variable that was probably meant, or an empty text."""
+    # Without the prefix, which all have in common and which would make every two names alike.
+    endings = [known.removeprefix(PREFIX) for known in sorted(list_settable())]
+    matches = difflib.get_close_matches(name.removeprefix(PREFIX), endings, n=1, cutoff=0.75)
+    return PREFIX + matches[0] if matches else ""
+
+
+@functools.cache
+def list_settable() -> frozenset[str]:
+    """The variables that users set."""
+    options = {name for text in _read_texts("roles/*/meta/argument_specs.yml") for name in _OPTION.findall(text)}
+    used = {name for text in _read_texts("playbooks/*.yml") for name in {*_NAME.findall(text)} - {*_MADE.findall(text)}}
+    return frozenset(options | used)
+
+
+@functools.cache
+def list_of_playbooks() -> frozenset[str]:
+    """The names that the collection's own plays set."""
+    return frozenset(name for text in _read_texts("playbooks/*.yml") for name in _MADE.findall(text))
+
+
+@functools.cache
+def _list_all() -> frozenset[str]:
+    texts = (*_read_texts("roles/*/*/*.yml"), *_read_texts("playbooks/**/*.yml"))
+    return frozenset(name for text in texts for name in _NAME.findall(text))
+
+
+@functools.cache
+def _read_texts(pattern: str) -> tuple[str, ...]:
+    return tuple(path.read_text(encoding="utf-8") for path in _COLLECTION.glob(pattern))

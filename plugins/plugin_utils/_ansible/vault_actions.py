@@ -1,0 +1,36 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Bases of the modules that only use a vault, from the controller: nothing reaches a host."""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+
+
+class VaultServerAction(LifecycleAction):
+    """The vault of its processes is a Server."""
+
+    _requires_connection = False
+
+    def _open_vault(self, _name: str, options: dict | None) -> Server:
+        if not options or options.get("backend") != "openbao":
+            raise OptionError(
+                "vault.backend: this module works on a vault server; give vault: {backend: openbao, url: ...}"
+            )
+        return Server(read_server_options(options, os.environ))
+
+
+class VaultInfoAction(LifecycleAction):
+    """Opens the vault for reading only."""
+
+    _requires_connection = False
+    vault_required = True
+    only_reads_vault = True
+    presumes_vault = True

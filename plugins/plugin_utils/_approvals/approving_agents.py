@@ -1,0 +1,73 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a host says of who opened its keys, before it goes into a log that others read.
+
+A host names a record, a group and agent IDs. They must be those of a record that the vault has, enough of them for the
+group, and the vault must have an approval of each for this request. The names in an event come from that record, each
+with the agent ID beside it, since a name in a record is no more than a claim.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
+
+_OPENED = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
+
+
+def list_event_keys(opened: Sequence[dict], known: VaultContents) -> list[tuple[str, str]]:
+    """The pairs of an event, in the order of ``opened``.
+
+    Args:
+        opened: of a host, ``{"key_id", "record", "group", "agents", "agent_ids"}`` of each key that was opened.
+        known: what the vault has about the keys that were asked for.
+
+    Raises:
+        FormatError: it says something else, or of another key, or names somebody who is not in the record or has not
+            approved.
+    """
+    for claim in opened:
+        canonical.check_fields(claim, _OPENED, "a key that was opened")
+    key_ids = [claim["key_id"] for claim in opened]
+    if len(set(key_ids)) != len(key_ids):
+        raise FormatError("the host names a key twice")
+    require_among(key_ids, known.keys)
+    return [(claim["key_id"], _describe(claim, known)) for claim in opened]
+
+
+def require_among(named: Iterable[Any], key_ids: Collection[str]) -> None:
+    """Raise FormatError unless all that the host names was asked for."""
+    if not all(isinstance(key_id, str) and key_id in key_ids for key_id in named):
+        raise FormatError("the host names a key that was not asked for")
+
+
+def _describe(claim: Mapping[str, Any], known: VaultContents) -> str:
+    key_id, agent_ids = claim["key_id"], claim["agent_ids"]
+    for group in _list_groups(claim, known):
+        names = {agent.agent_id: agent.name for agent in group.agents}
+        if not all(isinstance(agent_id, str) and agent_id in names for agent_id in agent_ids):
+            continue
+        quorum = list(dict.fromkeys(agent_ids))
+        if len(quorum) < group.threshold or not all(agent_id in known.keys[key_id]["approvals"] for agent_id in quorum):
+            raise FormatError(f"key {key_id[:16]}...: the host names agents who have not approved")
+        agents = ", ".join(f"{names[agent_id]} ({agent_id[:16]})" for agent_id in quorum)
+        return f"group {group.name}: {agents}"
+    raise FormatError(f"key {key_id[:16]}...: the vault has no record with the agents that the host names")
+
+
+def _list_groups(claim: Mapping[str, Any], known: VaultContents) -> list[RecordedGroup]:
+    """The groups that the host may mean."""
+    return [
+        group
+        for revision in known.revisions[claim["key_id"]]
+        if isinstance(revision, Record) and revision.number == claim["record"]
+        for group in revision.groups
+        if group.name == claim["group"]
+    ]

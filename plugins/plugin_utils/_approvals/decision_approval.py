@@ -1,0 +1,164 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of decision_approval, on the agent's own machine.
+
+What the agent is shown is computed from the decision's pages and the records, and never from words of the requester,
+except for the reason.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, RecordMismatch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import describe_requester
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
+    destroyed_archives,
+    records,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
+
+
+def run(task: ControllerTask) -> dict:
+    """Approve a decision as one agent."""
+    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    decision_id = check_id(task.params["decision_id"], "decision_id")
+    with task.log.refusals_recorded("decide", []):
+        task.require_own_machine("decision_approval")
+        return add_warnings(_approve(task, decision_id), remarks)
+
+
+class _About:
+    """What a decision is about, for the agent to see.
+
+    Attributes:
+        agents: by each ID that the records have for this agent, the key ID of its signing key.
+        names: of all agents of these keys.
+    """
+
+    def __init__(self) -> None:
+        self.agents: dict[str, str] = {}
+        self.names: set[str] = set()
+        self._owners: Counter[str] = Counter()
+        self._holds: Counter[str] = Counter()
+        self._former: Counter[str] = Counter()
+
+    def add(self, task: ControllerTask, page: Sequence[Target], purpose: str) -> None:
+        """Compare some targets with the vault.
+
+        Raises:
+            RecordMismatch: they are not as the decision says.
+            HostFailed, ObjectNotFound: shares with a post-quantum layer do not open.
+        """
+        sound, present = current_revisions.read_revisions(task.vault, [target.key_id for target in page])
+        for reasons in decisions.find_held(task.vault, present).values():
+            self._holds.update(set(reasons))
+        for target in page:
+            if target.key_owner not in {revision.key_owner for revision in present[target.key_id]}:
+                raise RecordMismatch(
+                    f"key {target.key_id} is not archived for {target.key_owner!r}, as the decision says"
+                )
+        if purpose == "protect":
+            self._former.update(_count_former(page, sound, present))
+            _check_layers(task, present, {digest for target in page for digest in target.sealed_keys})
+        self._owners.update(target.key_owner for target in page)
+        self.names.update(agent.name for dummy, agent in _list_agents(present))
+        self.agents.update(
+            {
+                agent.agent_id: key_id_of_certificate(agent.signing_certificate)
+                for dummy, agent in _list_agents(present)
+                if agent.name == task.params["agent"]
+            }
+        )
+
+    def show(self) -> dict:
+        """As the module returns it."""
+        holds = [{"reason": show(reason), "key_count": count} for reason, count in sorted(self._holds.items())]
+        former = [{"name": show(name), "key_count": count} for name, count in sorted(self._former.items())]
+        owners = [{"key_owner": show(owner), "key_count": count} for owner, count in sorted(self._owners.items())]
+        counted = {"key_count": sum(self._owners.values()), "key_owners": owners}
+        return {**counted, "holds": holds, "former_agents": former}
+
+
+def _approve(task: ControllerTask, decision_id: str) -> dict:
+    envelope = decisions.read_envelope(task.vault, decision_id)
+    decision = decisions.read(task.vault, decision_id)
+    about = _About()
+    for page in decisions.read_targets(task.vault, decision):
+        about.add(task, page, decision.purpose)
+    require_agent(task.params["agent"], about.names)
+    names = (paths.decision_approval(decision_id, agent_id, 1) for agent_id in about.agents)
+    approvals = {path.split("/")[3]: [canonical.encode(content)] for path, content in task.vault.read(names).items()}
+    relay = {"envelope": canonical.encode(envelope), "agents": about.agents, "approvals": approvals}
+    reply = task.call("approve", relay)
+    if reply.relay["approvals"] and not task.check_mode:
+        detail = f"decision {decision_id}, {decision.purpose}: agent {task.params['agent']}"
+        task.log.write("decide", "success", detail=detail)  # first, as with an approval
+        for agent_id, text in reply.relay["approvals"].items():
+            decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode(text))
+    return {
+        **{"changed": reply.changed, "decision_id": decision_id, "purpose": decision.purpose},
+        **{"reason": decision.reason, **about.show()},
+        "requester": describe_requester(decision.requester_certificate),
+    }
+
+
+def _count_former(page: Iterable[Target], sound: Sound, present: Sound) -> Counter[str]:
+    """Of how many keys old shares go, by the name of the former agent whom they are for.
+
+    Raises:
+        RecordMismatch: the decision names what is no share of its key. Whoever approved it could not say what goes.
+    """
+    former: Counter[str] = Counter()
+    for target in page:
+        names, named = _name_shares(sound[target.key_id]), set(target.sealed_keys)
+        if not named <= names.keys():
+            raise RecordMismatch(f"key {target.key_id} has no such shares as the decision names: have a new one made")
+        former.update({names[digest] for digest in named - _name_shares(present[target.key_id]).keys()})
+    return former
+
+
+def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:
+    """By its digest, the name of each share's agent."""
+    return {agent.share: agent.name for agent in records.list_agents(revisions)}
+
+
+def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]], going: Set[str]) -> None:
+    """See that the agent's machine takes the post-quantum layer off each of its shares that the decision names.
+
+    Raises:
+        HostFailed: it does not.
+        ObjectNotFound: one of them is not in the vault with the layer.
+    """
+    agents = list(_list_agents(present))
+    own = {agent.agent_id for dummy, agent in agents if agent.name == task.params["agent"]}
+    shares = {
+        paths.layered_share(agent.agent_id, agent.share): key_id
+        for key_id, agent in agents
+        if agent.agent_id in own and agent.share in going
+    }
+    layered = {path.rsplit("/", 1)[1]: canonical.encode(content) for path, content in task.vault.read(shares).items()}
+    missing = {key_id for path, key_id in shares.items() if path.rsplit("/", 1)[1] not in layered}
+    if missing - destroyed_archives.find(task.vault, missing):
+        raise ObjectNotFound("the vault lacks a share whose post-quantum layer this agent was to open: run the audit")
+    if layered:
+        task.call("check", {"shares": layered})
+
+
+def _list_agents(revisions: Mapping[str, Iterable[Record]]) -> Iterator[tuple[str, RecordedAgent]]:
+    """Each agent with the key ID."""
+    for key_id, series in revisions.items():
+        yield from ((key_id, agent) for revision in series for group in revision.groups for agent in group.agents)

@@ -1,0 +1,68 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of recovery_approval, on the agent's own machine.
+
+It verifies nothing that the agent must be able to rely on: the host's half does, because the vault may lie.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
+    HostReply,
+    add_warnings,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests, vault_contents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import create_approval
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+
+
+def run(task: ControllerTask) -> dict:
+    """Give one agent's approval."""
+    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    return add_warnings(_approve(task), remarks)
+
+
+def _approve(task: ControllerTask) -> dict:
+    request_id = check_id(task.params["request_id"], "request_id")
+    with task.log.refusals_recorded("approve", []):
+        task.require_own_machine("recovery_approval")
+        envelope = stored_requests.read(task.vault, request_id)
+        key_ids = stored_requests.read_key_ids(envelope, request_id)
+    with task.log.refusals_recorded("approve", key_ids):
+        head = event_log.read_head(task.vault)
+        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=task.params["agent"])
+        relay = {
+            "envelope": canonical.encode(envelope),
+            "head": {"number": head.number, "digest": head.digest},
+            "keys": known.keys,
+        }
+        reply = _call(task, relay, known)
+    if not task.check_mode and reply.relay["approvals"]:
+        # The event comes first, as in recovery_request.py.
+        keys = [(key_id, f"agent {task.params['agent']}") for key_id in reply.relay["approvals"]]
+        task.log.write("approve", "success", keys, f"request {request_id}")
+        for key_id, approval in reply.relay["approvals"].items():
+            envelope = canonical.decode(approval["envelope"])
+            create_approval(task.vault, request_id, key_id, approval["agent_id"], envelope)
+    return add_warnings(reply.raw, known.problems)
+
+
+def _call(task: ControllerTask, relay: dict, known: vault_contents.VaultContents) -> HostReply:
+    """Approve; if no record has an agent of this name, the error gets the nearest one."""
+    try:
+        return task.call("approve", relay)
+    except HostFailed as error:
+        valid = [each for series in known.revisions.values() for each in series if isinstance(each, Record)]
+        names = {agent.name for agent in records.list_agents(valid)}
+        if error.result.get("error_class") != AgentUnknown.__name__ or task.params["agent"] in names:
+            raise
+        raise HostFailed({**error.result, "msg": f"{error}{suggest(task.params['agent'], names)}"}) from None

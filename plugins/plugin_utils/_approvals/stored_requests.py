@@ -1,0 +1,62 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recovery requests in the vault, where anybody with its credential can write: read, and verified by their IDs."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+
+
+def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:
+    """The request of this ID, which commits to all that it says.
+
+    Raises:
+        ObjectNotFound: when there is no such request.
+        RecoveryError, FormatError: it has another ID, or its requester did not sign it.
+    """
+    envelope = read(vault, request_id)
+    with _naming(request_id):
+        return requests.verify(envelope, request_id)
+
+
+def read(vault: Vault, request_id: str) -> bytes:
+    """The signed request, unverified; raises ObjectNotFound when there is none."""
+    objects = vault.read([paths.request(request_id)])
+    if not objects:
+        cause = _explain_missing(vault) + suggest_stored(vault, "requests/", request_id)
+        raise ObjectNotFound(f"{cause}: compare the ID {request_id} with what the owner's host shows")
+    return objects[paths.request(request_id)]
+
+
+def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
+    """The key IDs in a request, unverified: only to know what to fetch; the agent's machine verifies the request."""
+    with _naming(request_id):
+        return list(RecoveryRequest.read_unverified(envelope).key_ids)
+
+
+def _explain_missing(vault: Vault) -> str:
+    """Why there is no such request. The file for an agent has a single one."""
+    if not vault.place.startswith("request_file "):
+        return "the vault has no such request"
+    names = [path.split("/")[1] for path in vault.list("requests/")]
+    return f"the file is for another request, {', '.join(names)}"
+
+
+@contextlib.contextmanager
+def _naming(request_id: str) -> Iterator[None]:
+    """For the block that reads a request: a FormatError of it says which one, and the remedy."""
+    try:
+        yield
+    except FormatError as error:
+        message = f"the vault's object of the request {request_id} is none ({error}): make a new request"
+        raise type(error)(message) from error

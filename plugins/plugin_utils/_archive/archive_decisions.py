@@ -1,0 +1,222 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What key_archive does with each key, by what the host, the vault, the options and the policy say.
+
+What refuses the whole task is in key_archive.py: an agent's own key, and the policy's rules for recovery groups.
+
+Nothing in this file asks a vault or a host. ``decide`` gets the answers of both, and applies the first of these
+rules that fits:
+
+1. A key that belongs on the host and is missing is lost.
+2. The host has refused it, the vault knows that it signs, or has frozen or destroyed it, or the policy forbids its
+   archive: refused.
+   If the vault has an archive of a key that turns out to sign, that is an alarm.
+3. An archive of this host, with the same owner, usage, groups and all certificates: it is archived.
+4. It would have to be archived again, and its token does not give it out any more: refused.
+5. It is to be sealed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
+
+#: Refusals that show that a key signs, or may.
+_SIGNS = frozenset(
+    refusal.__name__
+    for refusal in (
+        _errors.SigningOnlyTypeRefused,
+        _errors.OpenSshKeyRefused,
+        _errors.SshUseRefused,
+        _errors.SigningUsageRefused,
+        _errors.SigningAttributeRefused,
+        _errors.UsageConflictRefused,
+        _errors.SigningCertificateRefused,
+        _errors.NoKeyUsageRefused,
+        _errors.ExtendedKeyUsageRefused,
+        _errors.SigningRegisterRefused,
+        _errors.FrozenRefused,
+    )
+)
+
+
+@dataclass(frozen=True)
+class Terms:
+    """What the task and its policy want of every archive.
+
+    Attributes:
+        key_owner, groups: of the task.
+        forbidden: the policy's refusal for a usage, or None; None where the task has no policy.
+    """
+
+    key_owner: str
+    groups: tuple[RecoveryGroup, ...]
+    forbidden: Callable[[str | None], dict | None] | None = None
+
+
+@dataclass(frozen=True)
+class Decision:
+    """What happens to one item of ``keys``.
+
+    Attributes:
+        index: its place in ``keys``.
+        row: the host's facts about it.
+        state: ``lost``, ``refused``, ``archived``, or ``seal`` for a key that is to be archived. In check mode this may
+            be a key that an earlier task of the same run would have made.
+        refusal: class and message, when it is refused.
+        is_alarm: it is refused because it signs, and the vault has an archive of it.
+        revision: the archive, when there is one.
+        certificates: DER of the certificates that the record is to have.
+        outdated: what this host's archive of the key has otherwise than it is wanted now; empty when there is none.
+    """
+
+    index: int
+    row: dict = field(repr=False)
+    state: str
+    refusal: dict | None = None
+    is_alarm: bool = False
+    revision: Record | None = field(default=None, repr=False)
+    certificates: tuple[bytes, ...] = field(default=(), repr=False)
+    outdated: tuple[str, ...] = ()
+
+    @property
+    def key_id(self) -> str:
+        return str(self.row["key_id"])
+
+
+def decide(
+    rows: Sequence[dict], certificates: Mapping[str, tuple[bytes, ...]], known: KeysInVault, terms: Terms
+) -> list[Decision]:
+    """What happens to each key, in the order of ``rows``.
+
+    Args:
+        rows: the host's facts about each.
+        certificates: by key ID.
+    """
+    return [_decide(index, row, certificates, known, terms) for index, row in enumerate(rows)]
+
+
+def _decide(
+    index: int, row: dict, certificates: Mapping[str, tuple[bytes, ...]], known: KeysInVault, terms: Terms
+) -> Decision:
+    key_id = row["key_id"]
+    if row["lost"]:
+        return Decision(index, row, "lost")
+    refusal = row["refusal"] or (_find_vault_refusal(key_id, known) if key_id else None)
+    if refusal:
+        return _refuse(Decision(index, row, "refused", refusal), known)
+    if terms.forbidden and (refusal := terms.forbidden(row["usage"])):
+        return Decision(index, row, "refused", refusal)
+    if not key_id:
+        return Decision(index, row, "seal")
+    wanted = Decision(index, row, "seal", certificates=certificates[key_id])
+    archives = known.archives(key_id)
+    own = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
+    differences = [_list_differences(archive, wanted, terms) for archive in own]
+    if () in differences:
+        return replace(wanted, state="archived", revision=own[differences.index(())])
+    if row["stays_inside"]:
+        return Decision(index, row, "refused", _refuse_kept_inside(row["stays_inside"], bool(archives)))
+    return replace(wanted, outdated=differences[0]) if own else wanted
+
+
+def to_seal(decisions: Iterable[Decision]) -> list[Decision]:
+    """The keys to seal, each once: a key may be in several PKCS#12 files, which were judged alike."""
+    first: dict[str, Decision] = {}
+    for decision in decisions:
+        if decision.state == "seal" and decision.row["key_id"]:
+            first.setdefault(decision.key_id, decision)
+    return list(first.values())
+
+
+def list_unsound(decisions: Iterable[Decision], known: KeysInVault) -> list[RecordProblem]:
+    """The objects among the records of these keys that are none; those of refused keys are in nobody's way."""
+    key_ids = dict.fromkeys(
+        decision.key_id for decision in decisions if decision.state != "refused" and decision.row["key_id"]
+    )
+    return [
+        revision for key_id in key_ids for revision in known.revisions[key_id] if isinstance(revision, RecordProblem)
+    ]
+
+
+def _find_vault_refusal(key_id: str, known: KeysInVault) -> dict | None:
+    if key_id in known.destroyed:
+        return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
+    try:
+        judge_against_vault(key_id, key_id in known.registered, known.frozen.get(key_id))
+    except ArchiveRefusal as error:
+        return {"class": type(error).__name__, "message": str(error)}
+    return None
+
+
+def _refuse(decision: Decision, known: KeysInVault) -> Decision:
+    """The refusal of a key, with what follows if the vault has an archive of it."""
+    refusal: dict = decision.refusal or {}
+    if not decision.row["key_id"] or not known.records(decision.key_id):
+        return decision
+    if refusal["class"] in _SIGNS:
+        # Evidence may be forged, so it alarms and freezes nothing.
+        advice = (
+            " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it is "
+            "genuine, revoke the key's certificates and make a new key: what it has signed proves nothing any more."
+        )
+        return replace(decision, refusal={**refusal, "message": refusal["message"] + advice}, is_alarm=True)
+    if refusal["class"] != _errors.NotWrappable.__name__:
+        return decision
+    advice = ". The vault holds an archive of this key already, and this host has no receipt of it"
+    return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
+
+
+def _refuse_kept_inside(reason: str, has_archive: bool) -> dict:
+    """The refusal of a key with a receipt that would have to come out of its token again, and does not.
+
+    Args:
+        has_archive: the vault has one of this key; else it is another vault than the one of the receipt.
+    """
+    if not has_archive:
+        return {"class": _errors.NotWrappable.__name__, "message": reason}
+    message = (
+        "the key is archived, but not as it is wanted now (recovery_groups, key_owner, certificates), and its token "
+        f"does not give it out again: {reason}. If it was restored as not extractable, remove it from the token and "
+        "recover it again with extractable: true, while agents of the old groups can, or make a new key. Until then "
+        "only the agents of the old groups open its archive."
+    )
+    return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
+
+
+def _list_differences(archive: Record, wanted: Decision, terms: Terms) -> tuple[str, ...]:
+    """What an archive has otherwise than it is wanted now, by the names of options and results."""
+    fits = {
+        "key_owner": archive.key_owner == terms.key_owner,
+        "usage": archive.usage == wanted.row["usage"],
+        "certificates": set(archive.certificates) >= set(wanted.certificates),
+        "recovery_groups": _compare_by(archive.groups, archive.wrapping) == _compare_by(terms.groups, archive.wrapping),
+    }
+    return tuple(name for name, fitting in fits.items() if not fitting)
+
+
+def _compare_by(groups: tuple, wrapping: str) -> list[tuple]:
+    """What makes two lists of groups the same, in whatever terms, whether from a record or from the options.
+
+    Only for a key from a token (``wrapping``) do the wrapping certificates matter.
+    """
+    return sorted(
+        (group.name, group.threshold, sorted(_identify(agent, wrapping) for agent in group.agents)) for group in groups
+    )
+
+
+def _identify(agent: Any, wrapping: str) -> tuple:
+    more = (agent.wrapping_certificate,) if wrapping else ()
+    return (agent.name, agent.encryption_certificate, agent.signing_certificate, *more)

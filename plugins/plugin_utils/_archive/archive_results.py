@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The result of key_archive, from its decisions and the records that it wrote."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
+
+#: Keys that a warning names.
+_NAMED = 5
+
+
+def describe_skipped(refused: list[Decision]) -> str:
+    """The warning about refused keys in a task that goes on without them."""
+    named = ", ".join(f"{decision.row['key']} ({name_class(decision)})" for decision in refused[:_NAMED])
+    more = f" and {len(refused) - _NAMED} more" if refused[_NAMED:] else ""
+    return f"{len(refused)} key(s) were refused and are not archived: {named}{more}; results have the reasons"
+
+
+def name_class(decision: Decision) -> str:
+    """The error class of a refusal."""
+    return str((decision.refusal or {})["class"])
+
+
+def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> dict:
+    """The failed result when a refusal is to fail the task: nothing was archived, and every refusal is named."""
+    classes = sorted({name_class(decision) for decision in refused})
+    reasons = "; ".join(f"{decision.row['key']}: {(decision.refusal or {})['message']}" for decision in refused)
+    return {
+        **{"failed": True, "changed": False, "error_class": classes[0] if len(classes) == 1 else "ArchiveRefusal"},
+        "msg": f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}",
+        "results": [_make_item(decision, "refused" if decision.refusal else "not archived") for decision in decisions],
+    }
+
+
+def make_result(decisions: list[Decision], written: dict[str, Record]) -> dict:
+    """A row for each key, and a diff for those that changed."""
+    results = [
+        _make_item(
+            decision,
+            _name_state(decision),
+            written.get(decision.key_id, decision.revision),
+            changed=decision.state == "seal",
+        )
+        for decision in decisions
+    ]
+    diff = [_diff(row, decision.outdated) for row, decision in zip(results, decisions) if row["changed"]]
+    return {"changed": bool(diff), "results": results, "diff": diff}
+
+
+def _name_state(decision: Decision) -> str:
+    if decision.state != "seal":
+        return decision.state
+    # Nothing says yet what a coming key without a usage will be for, so nothing is promised.
+    return "archived" if decision.row["usage"] else "unknown"
+
+
+def _make_item(decision: Decision, state: str, revision: Record | None = None, changed: bool = False) -> dict:
+    """One item of the module's results."""
+    return {
+        **{name: decision.row[name] for name in ("key", "key_id", "usage", "algorithm")},
+        **{"state": state, "changed": changed, "refusal": decision.refusal},
+        **{"record": revision.number if revision else None, "sealed_key": revision.sealed_key if revision else None},
+    }
+
+
+def _diff(row: dict, outdated: tuple[str, ...]) -> dict:
+    """A key's archive before and after; where there was one, with what it has otherwise than it is wanted."""
+    title = f"{row['key']} (archive)"
+    archived = True if row["state"] == "archived" else row["state"]
+    before: dict = {"archived": True, "outdated": list(outdated)} if outdated else {"archived": False}
+    after = {"archived": archived, "key_id": row["key_id"], "usage": row["usage"]}
+    return {"before_header": title, "after_header": title, "before": before, "after": after}

@@ -1,0 +1,105 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What the vault must have before a key is certified, or the last copy of it outside the vault is removed or replaced.
+
+Invariant: an archive is confirmed only when a recovery would take it. Its record is sound, and no freeze keeps it shut.
+Agents enough for a quorum have certificates that can be read. The sealed key and every share are whole, and are for the
+groups and agents that the record names. Ciphertext shows no more; what is in it, only m agents can say.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class ConfirmedArchives:
+    """What the vault would give back of some keys.
+
+    Attributes:
+        frozen: by key ID; freezes that a quorum has lifted for some revisions are among them.
+        sealed_keys: key ID and sealed key of each archive that a recovery would take.
+    """
+
+    frozen: Mapping[str, freezes.Frozen]
+    sealed_keys: frozenset[tuple[str, str]] = field(repr=False)
+
+    def include(self, key_id: str, sealed_key: str | None) -> bool:
+        """Whether the archive that a host's receipt names is one of them."""
+        return (key_id, sealed_key) in self.sealed_keys
+
+
+def read(
+    vault: Vault, key_ids: Iterable[str], series: Mapping[str, Iterable[records.RevisionOrProblem]] | None = None
+) -> ConfirmedArchives:
+    """The confirmed archives of these keys.
+
+    Args:
+        series: the revisions of the keys, from ``records.walk``, where they were read already.
+    """
+    key_ids = list(key_ids)
+    series = records.walk(vault, key_ids) if series is None else series
+    frozen = freezes.find_frozen(vault, key_ids, series)
+    usable = [revision for key_id in key_ids for revision in freezes.list_usable(series[key_id], frozen.get(key_id))]
+    return ConfirmedArchives(frozen, frozenset(confirm(vault, usable)))
+
+
+def confirm(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
+    """Key ID and sealed key of every archive among these revisions that a recovery would take."""
+    able = [revision for revision in usable if isinstance(revision, Record) and revisions.has_quorum(revision)]
+    try:
+        objects = stored_shares.read(vault, [path for revision in able for path in records.parts_of(revision)])
+        taken = [revision for revision in able if _is_whole(revision, objects) and _fits_its_agents(revision, objects)]
+    except VaultForbidden:
+        # Where the vault's policy keeps archivers from reading these objects, it keeps everybody from changing them.
+        taken = records.list_intact(vault, able)
+    return {(revision.key_id, revision.sealed_key) for revision in taken}
+
+
+def _is_whole(revision: Record, objects: Mapping[str, bytes]) -> bool:
+    """Whether the sealed key and all shares exist, each with the digest that is its name."""
+    return all(
+        path in objects and (path.endswith(f"/{canonical.hash_bytes(objects[path])}") or _has_layer(objects[path]))
+        for path in records.parts_of(revision)
+    )
+
+
+def _has_layer(content: bytes) -> bool:
+    """Whether it is a share in a post-quantum layer, of which only its agent sees more."""
+    # Not at the top: only a share that has not its own digest gets here.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
+
+    return post_quantum_layer_open.is_layer(content)
+
+
+def _fits_its_agents(revision: Record, objects: Mapping[str, bytes]) -> bool:
+    """Whether the recipients that these messages name in clear are those of the record."""
+    sealed = objects[paths.sealed_key(revision.sealed_key)]
+    shares = (
+        (agent, objects[paths.share(agent.agent_id, agent.share)])
+        for group in revision.groups
+        for agent in group.agents
+    )
+    return all(bytes.fromhex(group.kek_id) in sealed for group in revision.groups) and all(
+        _read_recipient(agent.encryption_certificate) in share or _has_layer(share) for agent, share in shares
+    )
+
+
+def _read_recipient(certificate: bytes) -> bytes:
+    """The issuerAndSerialNumber (RFC 5652 section 10.2.4) that a message to this certificate names."""
+    # Not at the top: only a run that certifies, removes or replaces an archived key gets here.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+
+    issuer, serial, _public_key = cms_parts.read_certificate_parts(certificate)
+    return der.write(der.SEQUENCE, issuer, serial)

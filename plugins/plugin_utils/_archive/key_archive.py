@@ -1,0 +1,255 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_archive (docs/formats.md; the host's half is module_utils/_flow/archive/key_archive.py).
+
+Read:
+
+1. The host says what it has: facts, evidence and what it would refuse. A key of one of the agents is an error.
+2. What the vault has about these keys (keys_in_vault.py), and whether its log still has the heads that the host's
+   receipts name: a vault that has lost the end of its log, or another vault, gets a warning.
+
+Decide: archive_decisions.py says what happens to each key.
+
+Write (steps 3 to 6 for some keys at a time):
+
+3. The host seals what is not archived, and answers the possession challenges. Digests and answers are verified.
+4. Sealed keys and shares are created; then the records. The record is written last: no record, not archived, so a
+   killed run leaves only orphans that nothing names.
+5. The signing register is looked at again. Whoever registers a signing key also writes first and looks second, so one
+   of the two sees the other; a conflict freezes the key and raises an alarm.
+6. One event for these keys, and the host keeps the receipts with the log's head.
+7. The vault gets a note of which archived key belongs where.
+8. A key that belongs on the host and is missing is lost: the others are archived, then the task fails (lost_keys.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import refuse_blanks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    archive_results,
+    freezes,
+    keys_in_vault,
+    lost_keys,
+    new_archives,
+    records,
+    signing_register,
+    stored_shares,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
+    Decision,
+    Terms,
+    decide,
+    list_unsound,
+    to_seal,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
+
+#: Keys in one call of the module. Each call looks at the keys' folders anew, and costs some 0.4 s by itself; about 7 kB
+#: come back for each key.
+CHUNK = 256
+
+
+#: Heads in receipts that are compared with the log.
+_HEADS = 1000
+
+
+def run(task: ControllerTask) -> dict:
+    """The whole process; returns the task's result."""
+    params = task.params
+    refuse_blanks([params["key_owner"]], "key_owner")  # keys that have such an owner can still be asked for
+    groups, recipients, without_layer = read_groups(params)
+    expected = lost_keys.find_belonging(task.vault, task.host, [item["key"] for item in params["keys"]], task.expected)
+    with task.log.refusals_recorded("archive", []):
+        _check_policy(task, params["keys"], groups, without_layer)
+        reply = task.call("facts", {"belongs": sorted(expected.named)})  # 1
+        _check_not_an_agents(reply.results, groups)
+        advice = _check_policy(task, reply.results, groups, without_layer)
+    known = keys_in_vault.read(task.vault, [row["key_id"] for row in reply.results if row["key_id"]])  # 2
+    warnings = [
+        *(reply.raw.get("warnings") or []),
+        *without_layer,
+        *_find_lost_heads(task.vault, reply.relay.get("heads", [])),
+        *advice,
+    ]
+
+    certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
+    terms = Terms(params["key_owner"], groups, _make_policy_check(task))
+    decisions = decide(reply.results, certificates, known, terms)
+    warnings += [problem.warning for problem in list_unsound(decisions, known)]
+
+    refused = [decision for decision in decisions if decision.state == "refused"]
+    if refused:
+        _report(task, refused, _note(warnings))
+        if params["on_refusal"] == "fail":
+            return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
+        warnings.append(archive_results.describe_skipped(refused))
+    wanted = to_seal(decisions)
+    if wanted:
+        event_log.require_open(task.vault)
+    written: dict[str, Record] = {}
+    if not task.check_mode:
+        for start in range(0, len(wanted), CHUNK):
+            chunk, opened = wanted[start : start + CHUNK], reply.relay.get("opened", [])
+            written.update(_store_keys(task, groups, recipients, chunk, _note(warnings), opened))
+        warnings += lost_keys.note(  # 7
+            task.vault,
+            task.host,
+            {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)},
+            expected,
+        )
+    result: dict = {**archive_results.make_result(decisions, written), "warnings": warnings}
+    lost = expected.including(lost_keys.read_receipted(reply)).find_lost(result["results"])
+    with task.log.refusals_recorded("archive", sorted(set(lost.values()))):  # 8
+        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
+    return result
+
+
+def _store_keys(
+    task: ControllerTask,
+    groups: tuple[RecoveryGroup, ...],
+    recipients: Mapping[str, KemRecipient],
+    chunk: list[Decision],
+    note: str,
+    opened: list[str],
+) -> dict[str, Record]:
+    """The new records by key ID.
+
+    Args:
+        recipients: by agent ID, for whose shares there is a post-quantum layer.
+        opened: the PKCS#12 files whose certificates the host has judged in step 1, for all keys.
+    """
+    expected = {}
+    challenges = {}
+    for item in chunk:
+        public_key = canonical.decode(item.row["public_key"])
+        challenges[item.key_id], expected[item.key_id] = possession.make_challenge(public_key, item.key_id)
+    with task.log.refusals_recorded("archive", [item.key_id for item in chunk]):
+        items = [task.params["keys"][item.index] for item in chunk]
+        reply = task.call("seal", {"challenges": challenges, "opened": opened}, keys=items)  # 3
+        sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected, task.params["key_owner"], groups)
+    objects = {path: content for key in sealed.values() for path, content in new_archives.objects_of(key).items()}
+    task.vault.create(stored_shares.add_layers(objects, recipients))  # 4
+    written = records.add_many(task.vault, new_archives.make_records(task.host, items, chunk, sealed))
+    if conflicts := signing_register.find_registered(task.vault, expected):  # 5
+        freezes.raise_alarm(task.vault, task.log, sorted(conflicts))
+    archived = [(item.key_id, f"record {written[item.key_id].number}") for item in chunk]
+    head = task.log.write("archive", "success", archived, note, new_keys=True)
+    receipts = [new_archives.make_receipt(written[item.key_id], head, item.row) for item in chunk]
+    task.call("receipt", {"receipts": receipts})  # 6
+    return written
+
+
+def read_groups(params: Mapping) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
+    """The recovery groups of the task, whom post-quantum layers are for (by agent ID), and warnings.
+
+    Raises:
+        RecoveryGroupError: nothing can be archived to these groups.
+    """
+    now = times.now()
+    groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], now)
+    require_quorum(params["recovery_groups"])
+    return groups, *stored_shares.read_recipients(params["recovery_groups"], groups, now)
+
+
+def _decode(texts: Sequence[str]) -> tuple[bytes, ...]:
+    return tuple(sorted(canonical.decode(text) for text in texts))
+
+
+def _belongs(decision: Decision) -> bool:
+    """Whether an archived key belongs at its place from now on. A PKCS#12 file is a copy, which may go once it is
+    archived."""
+    return decision.state in ("archived", "seal") and decision.row["container"] != "pkcs12"
+
+
+def _make_policy_check(task: ControllerTask) -> Callable[[str | None], dict | None] | None:
+    """The refusal of the task's policy for a usage; None without a policy."""
+    if task.policy is None:
+        return None
+    # Here, so that a play without a policy loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+
+    return policy_enforcement.make_archive_check(task.policy)
+
+
+def _check_policy(
+    task: ControllerTask, items: list[dict], groups: tuple[RecoveryGroup, ...], without_layer: list[str]
+) -> list[str]:
+    """Warnings of the policy about the recovery groups; raises PolicyRefused. ``items`` say usages, where known."""
+    if task.policy is None:
+        return []
+    # Here, so that a play without a policy loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+
+    usages = [item["usage"] for item in items if not item.get("refusal")]
+    return policy_enforcement.check_groups(task.policy, task.params["recovery_groups"], usages, groups, without_layer)
+
+
+def _find_lost_heads(vault: Vault, heads: list[list]) -> list[str]:
+    """A warning when the log does not have the events that this host's receipts name."""
+    # The host's word: it must not make the controller ask for anything, or for very much.
+    known = [
+        Head(number, digest) for number, digest in heads[:_HEADS] if isinstance(number, int) and 0 < number < 10**12
+    ]
+    lost = event_log.find_lost(vault, known)
+    if not lost:
+        return []
+    more = f" and {len(lost) - 1} more" if lost[1:] else ""
+    return [
+        f"the receipts of this host name events that this vault's log does not have (event {lost[0].number}{more}): "
+        "the vault has lost or rewritten a part of its log, or it is another vault than the one that archived. Check "
+        "it with lifecycle_log_info and copies kept elsewhere."
+    ]
+
+
+def _check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> None:
+    """Raise RecoveryGroupError for an agent's own key: the agent, or a lost key, would be needed to open it again."""
+    for group, agent in [(every, member) for every in groups for member in every.agents]:
+        kinds = {agent.agent_id: "encryption", agent.signer_id: "signing"}
+        if agent.wrapping_certificate:
+            kinds[key_id_of_certificate(agent.wrapping_certificate)] = "wrapping"
+        for row in rows:
+            if row["key_id"] in kinds:
+                raise RecoveryGroupError(
+                    f"keys: {row['key']} is the {kinds[row['key_id']]} key of the agent {agent.name!r} in the recovery "
+                    f"group {group.name!r}, and an agent's own key is never archived to the group it serves. Take it "
+                    "out of keys, or archive it to a group without this agent."
+                )
+
+
+def _note(warnings: list) -> str:
+    """What the event says about evidence that was not looked at; the host's words, so only so many of them."""
+    if not warnings:
+        return ""
+    return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
+
+
+def _report(task: ControllerTask, refused: list[Decision], note: str) -> None:
+    """Write one event for all refusals of a task, and one for all alarms among them; the note is their detail."""
+    if task.check_mode:
+        return
+    for outcome in ("refused", "alarm"):
+        reported = [decision for decision in refused if decision.is_alarm == (outcome == "alarm")]
+        keys = [
+            (decision.row["key_id"] or "", f"{archive_results.name_class(decision)}: {decision.row['key']}")
+            for decision in reported
+        ]
+        if keys:
+            task.log.write("archive", outcome, keys, note)

@@ -1,0 +1,89 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An owner's key history: every key that was ever archived for somebody, on whichever host.
+
+Records are claims (see records.py): a false one can add a key ID to the list, and then nobody has a share of it. It
+takes no key away.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from itertools import islice
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+
+#: Keys whose records are read at once.
+_KEYS = 500
+
+
+@dataclass(frozen=True)
+class KeyHistory:
+    """The keys of one owner.
+
+    Attributes:
+        revisions: of each key, by key ID, sorted.
+        unknown: keys without a sound revision, so nobody knows whose they are.
+        owners: all that the vault has.
+    """
+
+    revisions: Walked = field(repr=False)
+    unknown: tuple[str, ...]
+    owners: frozenset[str] = field(default=frozenset(), repr=False)
+
+    def explain_unknown(self, key_owner: str) -> str:
+        """The message for an owner without keys."""
+        nearest = suggest(key_owner, self.owners)
+        return f"key_owner: the vault has no key of {key_owner!r}{nearest}; look the owner up with the playbook status"
+
+
+def read(vault: Vault, key_owner: str) -> KeyHistory:
+    """The history of an owner, to which a key belongs when any sound revision names this owner.
+
+    All records are read, since nothing in a vault is sorted by owner: some seconds for 10,000 keys.
+    """
+    own: dict[str, tuple[records.RevisionOrProblem, ...]] = {}
+    unknown: list[str] = []
+    everybody: set[str] = set()
+    listed = records.list_objects(vault)
+    while chunk := [key_id for key_id, dummy in islice(listed, _KEYS)]:
+        for key_id, revisions in records.walk(vault, chunk).items():
+            owners = owners_of(revisions)
+            everybody |= owners
+            if key_owner in owners:
+                own[key_id] = revisions
+            elif revisions and not owners:
+                unknown.append(key_id)
+    return KeyHistory(own, tuple(unknown), frozenset(everybody))
+
+
+def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> Walked:
+    """The revisions of the keys that the options ``keys`` or ``key_owner`` name.
+
+    Raises:
+        OptionError: both or neither is given.
+        ObjectNotFound: a key or the owner is not in the vault.
+    """
+    if bool(key_ids) == bool(key_owner):
+        raise OptionError("keys: give either keys or key_owner, which means all keys of that owner")
+    if key_owner:
+        history = read(vault, key_owner)
+        if not history.revisions:
+            raise ObjectNotFound(history.explain_unknown(key_owner))
+        return history.revisions
+    walked = records.walk(vault, [check_id(key_id, "keys") for key_id in key_ids or ()])
+    records.require_known(vault, walked, "keys")
+    return walked
+
+
+def owners_of(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:
+    """Of all sound revisions: a later one by another host must not hide a host's own archive."""
+    return {revision.key_owner for revision in revisions if isinstance(revision, Record)}

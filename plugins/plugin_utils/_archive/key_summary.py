@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The few lines with which a playbook says what it did to archived keys."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HandoverIncomplete
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_LISTED = 10
+
+
+def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
+    """A line for each of the first keys, those in rare states first, and the number of the others in each state."""
+    counts = Counter(states.values())
+    ordered = sorted(states, key=lambda key_id: counts[states[key_id]])
+    lines = []
+    for key_id, series in records.walk(vault, ordered[:_LISTED]).items():
+        known = [f" ({item.key_owner}, {item.host}:{item.place})" for item in series if isinstance(item, Record)]
+        lines.append(show(f"{key_id[:16]}{''.join(known[-1:])}: {states[key_id]}"))
+    rest = Counter(states[key_id] for key_id in ordered[_LISTED:])
+    return [*lines, *(show(f"{count} more: {state}") for state, count in rest.items())]
+
+
+def conclude(rows: list[dict], verb: str, undone: Mapping[str, str], remedy: str, check_mode: bool) -> dict:
+    """The result of a handover step, which fails if work is left.
+
+    Args:
+        verb: what happened to the rows that changed, for example ``handed over``.
+        undone: by key ID, why the step is not done.
+        remedy: who must do what in that case.
+    """
+    text = f"would be {verb}" if check_mode else verb
+    done = {
+        row["key_id"]: f"{text} (owner {row['key_owner']})" if "key_owner" in row else text
+        for row in rows
+        if row["changed"]
+    }
+    result = {"changed": bool(done), "results": rows, "summary": list_keys(done)}
+    if not undone:
+        return result
+    message = f"{len(undone)} key(s) not {verb}: {'; '.join(list_keys(undone))}. {remedy}"
+    return {**result, "failed": True, "error_class": HandoverIncomplete.__name__, "msg": message}
+
+
+def list_keys(texts: Mapping[str, str]) -> list[str]:
+    """A line for each of the first keys, then the number of the others."""
+    lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_LISTED]]
+    return lines + ([f"and {len(texts) - _LISTED} more"] if len(texts) > _LISTED else [])

@@ -1,0 +1,183 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Lost keys: archived from a place of this host, and missing there.
+
+Either the vault (places.py) or a receipt on the host is enough to know that.
+
+No module makes another key in the place of a lost one unasked. The work on the other keys is done; then the task fails
+with ``KeyLost``, and names each lost key and the command that asks for it.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
+    HostReply,
+    checked_form,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: A key reference that -e name=value takes as it is, also in a list with commas.
+_PLAIN = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
+
+
+@dataclass(frozen=True)
+class Belonging:
+    """What belongs on the task's host, by the vault.
+
+    Attributes:
+        expected: as places.py has it.
+        named: of the task's key references, those where an archived key belongs, with its key ID.
+    """
+
+    expected: Mapping[str, str] = field(repr=False)
+    named: Mapping[str, str]
+
+    def including(self, receipted: Mapping[str, str]) -> Belonging:
+        """With the keys that only the host's receipts expect."""
+        return Belonging(self.expected, {**receipted, **self.named})
+
+    def find_lost(self, rows: Iterable[dict]) -> dict[str, str]:
+        """By key reference, the IDs of those that a module's results report as lost."""
+        named = (row for row in rows if self.named and row["key"] in self.named)
+        return {row["key"]: self.named[row["key"]] for row in named if "lost" in (row.get("action"), row["state"])}
+
+
+def read_receipted(reply: HostReply) -> dict[str, str]:
+    """By key reference, the key IDs that the host's receipts expect."""
+    receipted = _read_texts(reply, "receipted")
+    with checked_form("its receipts"):
+        return {key: check_digest(key_id) for key, key_id in receipted.items()}
+
+
+def locate(vault: Vault, host: str, items: Iterable[dict], reply: HostReply) -> dict[str, str]:
+    """The same for version 1 receipts, which name no location: the vault has it, under the archiving host's name.
+
+    If this vault lacks the key, any missing key of the same usage may be the lost one.
+    """
+    usages = _read_texts(reply, "unlocated")
+    with checked_form("its receipts"):
+        key_ids = [check_digest(key_id) for key_id in usages]
+    archived = _read_records(vault, key_ids)
+    others = {series[-1].host for series in archived.values() if series} - {host}
+    located = {
+        place: key_id
+        for other in sorted(others)
+        for place, key_id in places.find_expected(vault, other).items()
+        if key_id in usages
+    }
+    unknown = {usages[key_id]: key_id for key_id, series in archived.items() if not series}
+    return {
+        item["key"]: key_id
+        for item in items
+        if (key_id := located.get(places.normalize(item["key"])) or unknown.get(item["usage"]))
+    }
+
+
+def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> Sound:
+    return {key_id: [] for key_id in key_ids} if vault is None else records.read_valid(vault, set(key_ids))
+
+
+def _read_texts(reply: HostReply, name: str) -> dict[str, str]:
+    value = reply.relay.get(name, {}) if isinstance(reply.relay, dict) else {}
+    with checked_form("its receipts"):
+        if not isinstance(value, dict) or not all(isinstance(text, str) for text in value.values()):
+            raise FormatError(f"{name} is not a mapping of strings")
+    return value
+
+
+def find_belonging(vault: Vault, host: str, keys: Iterable[str], known: Mapping[str, str] | None = None) -> Belonging:
+    """What belongs at these places of a host; ``known`` saves asking the vault."""
+    expected = places.find_expected(vault, host) if known is None else known
+    belongs = {key: expected.get(places.normalize(key), "") for key in keys}
+    return Belonging(expected, {key: key_id for key, key_id in belongs.items() if key_id})
+
+
+def note(vault: Vault, host: str, keys: Mapping[str, str], known: Belonging) -> list[str]:
+    """Note what belongs where from now on; returns warnings."""
+    try:
+        places.note(vault, host, keys, known.expected)
+    except VaultForbidden:
+        return [
+            "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "
+            "playbook keyops.lifecycle.vault again, which gives it the right"
+        ]
+    return []
+
+
+def require_none(
+    vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], result: dict
+) -> None:
+    """Raise HostFailed with the error class ``KeyLost`` if a key is lost; ``result`` has the others, which are done."""
+    if lost:
+        message = write_message(vault, host, inventory, lost)
+        raise HostFailed({**result, "failed": True, "msg": message, "error_class": KeyLost.__name__, "lost_keys": lost})
+
+
+def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
+    """What happened to these keys, and the command that asks for them.
+
+    Args:
+        lost: key reference to key ID.
+    """
+    known = _read_records(vault, lost.values())
+    shown = []
+    for key, key_id in lost.items():
+        archived = f", archived {known[key_id][0].created[:10]}" if known[key_id] else ""
+        shown.append(f"{key} (key {key_id[:16]}...{archived})")
+    is_single = len(shown) == 1
+    number, place = ("A key is lost", "its place") if is_single else (f"{len(shown)} keys are lost", "their places")
+    return (
+        f"{number}, and nothing was made in {place}: {'; '.join(shown)}. The other keys are done. lost: replace "
+        "makes a new key there, and what was encrypted to the lost one stays closed. "
+        + _write_remedy(vault is not None, host, request_command(inventory, host, lost), known)
+    )
+
+
+def _write_remedy(has_vault: bool, host: str, command: str, known: Sound) -> str:
+    if not all(known.values()):
+        cause = "this vault has no record of the key" if has_vault else "no vault is configured"
+        return (
+            f"The host has an archive receipt, but {cause}. Set keyops_vault to the vault that archived it, then "
+            f"request it with: {command}"
+        )
+    former = [series[-1].host for series in known.values() if all(each.host != host for each in series)]
+    if former:
+        return (
+            f"It was archived from the host {former[0]!r}. Only if that is a former name of {host}, request it "
+            f"with: {command} -e {shlex.quote(f'keyops_former_host={former[0]}')}"
+        )
+    return f"To get it back, ask for it with: {command}"
+
+
+def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:
+    """What asks for the lost keys of these places.
+
+    Args:
+        inventory: as ``-i`` takes it, each.
+        host: inventory name.
+        keys: key references.
+    """
+    named = list(keys)
+    # Where it can be, without double quotes: Ansible may show a message as JSON, and the command is to be copied.
+    if all(_PLAIN.fullmatch(key) for key in named):
+        places = f"keyops_request_places={','.join(named)}"
+    else:
+        places = json.dumps({"keyops_request_places": named})
+    inventories = [part for source in inventory for part in ("-i", source)]
+    variables = [
+        part for variable in (f"keyops_host={host}", "keyops_reason=lost", places) for part in ("-e", variable)
+    ]
+    return " ".join(map(shlex.quote, ["ansible-playbook", *inventories, "keyops.lifecycle.request", *variables]))

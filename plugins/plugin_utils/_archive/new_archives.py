@@ -1,0 +1,161 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""From what a host has sealed to the objects, the record and the receipt of a new archive."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DigestMismatch, RecordMismatch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import (
+    RecoveryGroup,
+    SealedGroup,
+    SealedKey,
+    SealedShare,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
+
+
+def read_sealed_keys(
+    relayed: Mapping[str, dict], answers: Mapping[str, str], key_owner: str, groups: tuple[RecoveryGroup, ...]
+) -> dict[str, SealedKey]:
+    """By key ID what the host has sealed; raises unless it gave these answers to the possession challenges."""
+    if set(relayed) != set(answers):
+        raise RecordMismatch("the host did not seal what it was asked to: run again")
+    for key_id, item in relayed.items():
+        possession.check_answer(answers[key_id], item["possession"])
+    return {key_id: _read_sealed_key(item, key_owner, groups) for key_id, item in relayed.items()}
+
+
+def _read_sealed_key(relayed: dict, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
+    """What the host sealed, for exactly the groups and agents that were asked for."""
+    message = canonical.decode(relayed["message"])
+    if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
+        raise DigestMismatch("a sealed key does not have its digest or its groups: nothing was stored")
+    sealed_groups = []
+    for group, relayed_group in zip(groups, relayed["groups"]):
+        if len(relayed_group["shares"]) != len(group.agents):
+            raise DigestMismatch("a sealed key does not have a share for every agent: nothing was stored")
+        shares = tuple(
+            SealedShare(agent, share["share_digest"], canonical.decode(share["message"]))
+            for agent, share in zip(group.agents, relayed_group["shares"])
+        )
+        sealed_groups.append(SealedGroup(group.name, group.threshold, relayed_group["kek_id"], shares))
+    return SealedKey(
+        key_id=relayed["key_id"],
+        key_owner=key_owner,
+        usage=relayed["usage"],
+        digest=relayed["digest"],
+        groups=tuple(sealed_groups),
+        message=message,
+        wrapping=relayed["wrapping"],
+    )
+
+
+def make_records(host: str, items: list[dict], chunk: list[Decision], sealed: Mapping[str, SealedKey]) -> list[Record]:
+    """A record for each of these items of ``keys``."""
+    return [
+        record_of(
+            sealed[decision.key_id],
+            _read_facts(decision.row),
+            host=host,
+            place=item["place"] or decision.row["key"],
+            certificates=decision.certificates,
+        )
+        for item, decision in zip(items, chunk)
+    ]
+
+
+def _read_facts(row: dict) -> KeyFacts:
+    return KeyFacts(
+        row["key_id"], row["algorithm"], canonical.decode(row["public_key"]), row["usage"], row["container"]
+    )
+
+
+def make_receipt(record: Record, head: Head, row: dict) -> dict:
+    """What the host keeps of an archive."""
+    return {
+        **{"key_id": record.key_id, "usage": record.usage, "sealed_key": record.sealed_key},
+        **{"log_number": head.number, "log_digest": head.digest},
+        "place": "" if row["container"] == "pkcs12" else places.normalize(row["key"]),
+    }
+
+
+def record_of(
+    sealed: SealedKey,
+    facts: KeyFacts,
+    *,
+    host: str,
+    place: str,
+    certificates: Iterable[bytes] = (),
+    created: str | None = None,
+) -> Record:
+    """The record of a key that was just sealed; ``records.add_many`` numbers it.
+
+    Args:
+        host, place: the inventory name of the host that the key is on, and the key reference there.
+        certificates: DER of every certificate that was seen for the key.
+        created: time as the formats write it; now without it.
+
+    Raises:
+        RecordMismatch: when sealed key and facts are not about one key.
+        FormatError: when the record would not parse.
+    """
+    if sealed.key_id != facts.key_id or canonical.hash_bytes(sealed.message) != sealed.digest:
+        raise RecordMismatch("the sealed key does not belong to the key that was examined")
+    built = Record(
+        key_id=facts.key_id,
+        number=1,
+        key_owner=sealed.key_owner,
+        usage=sealed.usage,
+        algorithm=facts.algorithm,
+        public_key=facts.public_key,
+        host=host,
+        place=place,
+        created=created or times.write_time(times.now()),
+        sealed_key=sealed.digest,
+        certificates=tuple(sorted(set(certificates), key=canonical.hash_bytes)),
+        groups=tuple(_read_group(group, bool(sealed.wrapping)) for group in sealed.groups),
+        wrapping=sealed.wrapping,
+    )
+    parsed = record.parse(record.dump(built))
+    revisions.check(parsed)
+    return parsed
+
+
+def objects_of(sealed: SealedKey) -> dict[str, bytes]:
+    """What must be in the vault before the record is: the sealed key and the shares, by their paths."""
+    shares = [share for group in sealed.groups for share in group.shares]
+    return {
+        paths.sealed_key(sealed.digest): sealed.message,
+        **{paths.share(share.agent.agent_id, canonical.hash_bytes(share.message)): share.message for share in shares},
+    }
+
+
+def _read_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
+    agents = tuple(
+        RecordedAgent(
+            name=share.agent.name,
+            agent_id=share.agent.agent_id,
+            encryption_certificate=share.agent.encryption_certificate,
+            signing_certificate=share.agent.signing_certificate,
+            share_digest=share.share_digest,
+            share=canonical.hash_bytes(share.message),
+            wrapping_certificate=share.agent.wrapping_certificate if from_token else b"",
+        )
+        for share in group.shares
+    )
+    return RecordedGroup(group.name, group.threshold, group.kek_id, agents)

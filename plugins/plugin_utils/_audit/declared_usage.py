@@ -1,0 +1,147 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a key is for, from all that says so, and what its certificates allow.
+
+What somebody states (the key itself, the receipt, the record, the register, ``keyops_keys``) goes before what is only
+derived from certificates and from SSH. A certificate that allows more than the stated usage is a finding of its own.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    CertificateSeen,
+    KeySeen,
+    VaultSeen,
+)
+
+#: What else is stated is no usage, and states nothing.
+_KNOWN = frozenset((*USAGE_BITS, CONFLICT))
+SIGNING_BITS = frozenset({"digitalSignature", "nonRepudiation", "contentCommitment", "keyCertSign", "cRLSign"})
+_TRANSPORT = frozenset({"keyEncipherment", "dataEncipherment"})
+_AGREEMENT = frozenset({"keyAgreement", "encipherOnly", "decipherOnly"})
+#: Beside the bits of the usage itself: an authority's key answers OCSP and signs its own requests.
+_ALSO = {
+    "certificate_signing": frozenset({"digitalSignature"}),
+    "authentication": frozenset(),
+    "signature": frozenset({"contentCommitment"}),
+    "key_transport": frozenset(),
+    "key_agreement": frozenset({"encipherOnly", "decipherOnly"}),
+}
+_AUTHENTICATION = frozenset(
+    {"serverAuth", "clientAuth", "ipsecIKE", "secureShellClient", "secureShellServer", "smartcardLogon"}
+    | {"pkinitClient", "pkinitKdc"}
+)
+
+
+@dataclass(frozen=True)
+class Usage:
+    """What one key is for.
+
+    Attributes:
+        name: one of the five usages, or None when nothing says one, or several do.
+        stated: every usage that somebody states, by who does.
+        derived: usages that certificates and SSH show.
+    """
+
+    name: str | None
+    stated: dict[str, str]
+    derived: frozenset[str]
+
+    @functools.cached_property  # many keys share a usage
+    def is_dual(self) -> bool:
+        """Whether more than one usage is stated, or nothing is stated and certificates show signing and encryption."""
+        if self.stated:
+            return CONFLICT in self.stated.values() or len(set(self.stated.values())) > 1
+        return bool(self.derived & usages.SIGNING) and bool(self.derived & usages.NONSIGNING)
+
+
+def find_usage(key: KeySeen, vault: VaultSeen | None) -> Usage:
+    """What this key is for."""
+    stated = {who: usage for who, usage in _list_stated(key, vault) if usage in _KNOWN}
+    certificates = (*key.certificates, *key.elsewhere)
+    derived = frozenset(
+        usage for certificate in certificates for usage in read_certificate_usages(certificate, key.algorithm)
+    )
+    if key.ssh_uses or key.container == "openssh":
+        derived |= {"authentication"}
+    return _choose_usage(tuple(stated.items()), derived)
+
+
+@functools.lru_cache(maxsize=1024)  # many keys have the same, and share it
+def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[str]) -> Usage:
+    stated = dict(statements)
+    usage = Usage(None, stated, derived)
+    if usage.is_dual:
+        return usage
+    names = sorted(set(stated.values())) or sorted(derived)
+    return Usage(names[0] if names else None, stated, derived)
+
+
+def _list_stated(key: KeySeen, vault: VaultSeen | None) -> Iterable[tuple[str, str | None]]:
+    yield "the key itself", key.usage
+    yield "keyops_keys", key.declared.get("usage")
+    yield "the host's receipt", key.receipt.usage if key.receipt else None
+    yield "its type", _algorithms.find_usage_of_type(key.algorithm) if key.algorithm else None
+    if vault and key.key_id in vault.records:
+        yield "the archive record", vault.records[key.key_id][-1].usage
+
+
+def read_certificate_usages(certificate: CertificateSeen, algorithm: str | None) -> frozenset[str]:
+    """The usages that a certificate or request for a key of this type shows; none when it allows everything."""
+    if _is_for_efs(certificate):
+        return usages.NONSIGNING & frozenset(_algorithms.usages_of(algorithm or ""))
+    bits, purposes = frozenset(certificate.key_usage or ()), frozenset(certificate.extended_key_usage or ())
+    shown = set()
+    if bits & {"keyCertSign", "cRLSign"}:
+        shown.add("certificate_signing")
+    elif bits & SIGNING_BITS:
+        shown.add("authentication" if purposes & _AUTHENTICATION else "signature")
+    if bits & _TRANSPORT:
+        shown.add("key_transport")
+    if bits & _AGREEMENT:
+        shown.add("key_agreement")
+    if not bits and purposes & _AUTHENTICATION:
+        shown.add("authentication")
+    return frozenset(shown)
+
+
+def _is_for_efs(certificate: CertificateSeen) -> bool:
+    return certificate.kind == "certificate" and usages.is_for_efs(
+        certificate.key_usage, certificate.extended_key_usage, certificate.ca
+    )
+
+
+def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ...]:
+    """What a certificate allows that a key of this usage is not for, as people read it."""
+    allowed = USAGE_BITS[usage] | _ALSO[usage]
+    if certificate.key_usage is None or not certificate.key_usage:
+        allows_all = certificate.kind == "certificate" and usage in usages.NONSIGNING and not _is_for_efs(certificate)
+        return ("everything, for it has no key usage",) if allows_all else ()
+    surplus = [bit for bit in certificate.key_usage if bit not in allowed]
+    if usage in usages.NONSIGNING:
+        surplus += usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
+    return tuple(surplus)
+
+
+def list_signing_uses(certificate: CertificateSeen) -> tuple[str, ...]:
+    """Why a certificate or request says that the key signs; empty when it does not, or says nothing.
+
+    A certificate without a key usage allows signing, but for one that is for EFS alone. A request without one says
+    nothing: its own signature is the proof of possession that every request has.
+    """
+    if _is_for_efs(certificate):
+        return ()
+    if certificate.key_usage:
+        signing = [bit for bit in certificate.key_usage if bit not in usages.NONSIGNING_BITS]
+    else:
+        signing = ["everything, for it has no key usage"] if certificate.kind == "certificate" else []
+    return (*signing, *usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage))

@@ -1,0 +1,100 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The public keys of the fleet, with the key ID and algorithm that they prove, not those that a host claims.
+
+No host can hide another's weak key by claiming something better for the same key ID. What a public key proves goes
+before any claim; where no host sent the public key, the weakest claim counts.
+"""
+
+from __future__ import annotations
+
+import base64
+import functools
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, host_rows, weak_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, HostSeen
+
+
+class _Claim(NamedTuple):
+    """What a host claims about a key; the public key is PEM."""
+
+    host: str
+    place: str
+    key_id: str
+    algorithm: str | None
+    public_key: str | None
+
+
+@dataclass(frozen=True)
+class PublicKeys:
+    """The public keys by key ID.
+
+    Attributes:
+        known: algorithm and PEM by key ID, each None where no host sent it.
+        contradictions: findings about claims that their own public key disproves.
+        unproven: host and place of private keys whose key ID is a host's word only.
+    """
+
+    known: dict[str, tuple[str | None, str | None]]
+    contradictions: tuple[Finding, ...]
+    unproven: frozenset[tuple[str, str]] = frozenset()
+
+
+def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
+    """Every public key once, wherever it lies."""
+    shown: dict[str, tuple[str | None, str | None]] = {}
+    claimed: dict[str, tuple[str | None, str | None]] = {}
+    contradictions: list[Finding] = []
+    unproven: set[tuple[str, str]] = set()
+    for claim in _list_claims(hosts):
+        true = _identify(claim.public_key) if claim.public_key else None
+        if claim.public_key and (detail := _find_contradiction(claim, true)):
+            contradictions.append(
+                Finding(finding_kinds.FACTS_CONTRADICT, claim.host, claim.place, claim.key_id, detail)
+            )
+        if true and true[0] == claim.key_id:
+            shown[claim.key_id] = (true[1], claim.public_key)
+            continue
+        unproven.add((claim.host, claim.place))
+        if claim.key_id not in claimed or weak_keys.judge_size(claim.algorithm):
+            claimed[claim.key_id] = (claim.algorithm, None)
+    return PublicKeys({**claimed, **shown}, tuple(contradictions), frozenset(unproven))
+
+
+def _list_claims(hosts: Sequence[HostSeen]) -> Iterator[_Claim]:
+    for host in hosts:
+        for key in host.keys:
+            if key.key_id:
+                yield _Claim(host.name, key.place, key.key_id, key.algorithm, key.public_key)
+        for key_id, pem in host.public_keys.items():
+            yield _Claim(host.name, "", key_id, None, pem)
+
+
+@functools.lru_cache(maxsize=1024)  # a key may lie in many places
+def _identify(pem: str) -> tuple[str, str] | None:
+    """Key ID and algorithm of a public key, or None when it cannot be parsed."""
+    text = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
+    try:
+        content = base64.b64decode(text, validate=True)
+        return identity.identify(content)
+    except (ValueError, FormatError, IndexError, OverflowError):
+        return None
+
+
+def _find_contradiction(claim: _Claim, true: tuple[str, str] | None) -> str | None:
+    if true is None:
+        return "what it sends as its public key cannot be read"
+    if true[0] != claim.key_id:
+        return f"its public key has the key ID {true[0]}"
+    # The numbers of an RSASSA-PSS key are those of an RSA key, and its public key is written as one.
+    is_pss = claim.algorithm == "rsassa-pss" and true[1].startswith("rsa-")
+    if claim.algorithm in (None, host_rows.UNKNOWN, true[1]) or is_pss:
+        return None
+    return f"its public key is {true[1]}, and the host claims {claim.algorithm}"

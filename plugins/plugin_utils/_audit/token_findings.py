@@ -1,0 +1,64 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Findings about tokens: properties that a token does not enforce, and hosts whose tokens could not be probed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, gathered_facts, host_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
+
+#: Failing probes of one host.
+_PROBES = 1000
+
+
+@dataclass(frozen=True)
+class Probed:
+    """A host's tokens: label, probe and detail of each failing probe; and why facts are missing, or None."""
+
+    failing: tuple[tuple[str, str, str], ...] = ()
+    problem: str | None = None
+
+
+def read_probes(result: Any) -> Probed:
+    """Read one result of hsm_info."""
+    problem = gathered_facts.explain_failure(result)
+    if problem:
+        return Probed(problem=problem)
+    reader = host_rows.Reader(result)
+    failing = [
+        (
+            host_rows.read_text(token.get("label")) or "",
+            host_rows.read_text(probe.get("name")) or "",
+            host_rows.read_text(probe.get("detail")) or "",
+        )
+        for row in reader.each("results", dict)
+        for token in reader.list_dicts(row, "tokens")
+        for probe in reader.list_dicts(token, "probe")
+        if probe.get("outcome") == "fails"
+    ]
+    reader.cut += len(failing[_PROBES:])
+    return Probed(tuple(failing[:_PROBES]), reader.problem)
+
+
+def find_unsound_tokens(probed: Mapping[str, Any], but: frozenset[str] = frozenset()) -> Iterator[Finding]:
+    """Properties that a token does not enforce, and hosts whose tokens could not be probed.
+
+    Args:
+        probed: the result of hsm_info by host; a host without tokens has none, or a skipped one.
+        but: hosts that have the finding "not audited" already.
+    """
+    for host, result in sorted(probed.items()):
+        if not result or (isinstance(result, Mapping) and result.get("skipped")):
+            continue
+        probes = read_probes(result)
+        if probes.problem and host not in but:
+            yield Finding(finding_kinds.HOST_NOT_AUDITED, str(host), "", "", f"its tokens: {probes.problem}", "tokens")
+        for label, name, detail in probes.failing:
+            place = f"pkcs11:token={label}"
+            yield Finding(finding_kinds.TOKEN_UNSOUND, str(host), place, "", f"{name}: {detail}", name)

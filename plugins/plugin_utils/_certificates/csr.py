@@ -1,0 +1,64 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of csr.
+
+1. With a policy, what it forbids is refused before anything changes.
+2. The host writes the requests. With a vault, it first names the nonsigning keys that would be certified because this
+   host has a receipt of their archive, and writes nothing until the vault has confirmed that archive.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
+
+
+def run(task: ControllerTask) -> dict:
+    """The whole process; returns the task's result."""
+    if task.policy is None:
+        return dict(_write_requests(task).raw)
+    # Here, so that a play without a policy loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+
+    items = task.params["keys"]
+    policy_enforcement.check_requests(task.policy, items, items)  # 1
+    predicted = task.call(None, predicting=True)
+    warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
+    reply = predicted if task.check_mode and task.vault is None else _write_requests(task)
+    return add_warnings(reply.raw, warnings)
+
+
+def _write_requests(task: ControllerTask) -> HostReply:  # 2
+    """Have the requests written when the vault has all these archives; in check mode, only warn of those it lacks.
+
+    Raises:
+        NotArchivedRefused: one is missing. That is an event in the vault's log.
+    """
+    if task.vault is None:
+        return task.call(None)
+    reply = task.call("ask")
+    unconfirmed = (reply.relay or {}).get("unconfirmed", [])
+    if not unconfirmed:
+        return reply
+    archives = confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed])
+    missing = [item for item in unconfirmed if not archives.include(item["key_id"], item["sealed_key"])]
+    messages = [_make_message(item) for item in missing]
+    if missing and not task.check_mode:
+        with task.log.refusals_recorded("provision", [item["key_id"] for item in missing]):
+            raise NotArchivedRefused("; ".join(messages))
+    reply = task.call(None)
+    if missing:
+        reply.raw["warnings"] = [*(reply.raw.get("warnings") or []), *messages]
+    return reply
+
+
+def _make_message(item: dict) -> str:
+    return (
+        f"{item['key']}: this host has a receipt of {item['key_id'][:16]}..., but the vault has no such archive "
+        "that a recovery would open, or the key is frozen. So it is not certified. Archive it with key_archive, name "
+        "the vault that has its archive, or give require_receipt: false"
+    )

@@ -1,0 +1,222 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validates every new certificate, from an issuer or at ``*.next``, before it is used. ``validate`` refuses:
+
+1. what cannot be read, or is the certificate of another key;
+2. what is not valid now;
+3. what has no key usage, or one that the request does not ask for: so an archived key never gets one that signs;
+4. what has an extended key usage that the key's usage does not allow, or none where the request asks for some
+   (for keys that encrypt, by _usage/usages.py);
+5. an authority's certificate that was not asked for;
+6. what its issuer has not signed, where the issuer's certificate is known;
+7. what the policy forbids.
+
+Names and further extensions may differ: an authority has rules of its own. A warning names what it has changed.
+"""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FormatError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content, alternatives_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.signatures import is_signed_by
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+_CLOCKS = datetime.timedelta(minutes=5)
+
+
+@dataclass(frozen=True)
+class Issued:
+    """A certificate, and the chain above it.
+
+    Attributes:
+        facts: of the certificate.
+        shown: the same for people, as ``private_key_info`` shows certificates.
+        loaded: objects of cryptography, the certificate first.
+    """
+
+    facts: CertificateFacts
+    shown: dict
+    loaded: tuple[x509.Certificate, ...] = field(repr=False)
+
+    @property
+    def pem(self) -> str:
+        """As it stands in a file."""
+        return "".join(part.public_bytes(serialization.Encoding.PEM).decode() for part in self.loaded)
+
+    @property
+    def names(self) -> tuple[str, tuple[str, ...]]:
+        """The subject and the alternative names."""
+        return self.loaded[0].subject.rfc4514_string(), alternatives_of(self.loaded[0])
+
+    def check_moment(self) -> None:
+        """Raise CertificateRefused unless it is valid now."""
+        begin, end = self.shown["not_before"], self.shown["not_after"]
+        if not begin or not end or not times.parse(begin) - _CLOCKS <= times.now() < times.parse(end):
+            raise CertificateRefused(f"it is valid from {begin} to {end}, and not now")
+
+    def ends_within(self, time: datetime.timedelta) -> bool:
+        """Whether it ends so soon; not before its last third, or a short one would be replaced again and again."""
+        begin, end = (times.parse(self.shown[name]) for name in ("not_before", "not_after"))
+        return end - times.now() < min(time, (end - begin) / 3)
+
+
+@dataclass(frozen=True)
+class Terms:
+    """What a certificate is validated against.
+
+    Attributes:
+        asked: what the CSR says.
+        usage: of the key; without one, steps 3, 4 and 7 do not apply.
+        policy: the option as the user wrote it, or None.
+        issued_by: the issuer's certificate in PEM, or None where it is not known.
+        may_exceed: steps 3 and 4 only warn if the certificate allows what was requested and more.
+    """
+
+    asked: Content
+    usage: str | None
+    policy: object = None
+    issued_by: str | None = None
+    may_exceed: bool = False
+
+
+def read(pem: str) -> Issued:
+    """The certificates in a text.
+
+    Raises:
+        CertificateRefused: there is none, or one cannot be read.
+    """
+    try:
+        parsed = certificate_reading.parse(pem.encode(), "the issuer's answer")
+        if any(part.kind != certificate_parts.CERTIFICATE for part in parsed):
+            raise FormatError("there is a certificate request in it")
+        loaded = tuple(x509.load_der_x509_certificate(part.der) for part in parsed)
+        return Issued(parsed[0], describe.describe_certificate(parsed[0]), loaded)
+    except (FormatError, ValueError, UnsupportedAlgorithm) as error:
+        raise CertificateRefused(f"it is no certificate that can be read: {error}") from error
+
+
+def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
+    """Warnings about the certificate that is to be stored at ``place``.
+
+    Raises:
+        CertificateRefused, PolicyRefused: see the steps above.
+    """
+    facts, asked = issued.facts, terms.asked
+    if facts.key_id != asked.key_id:  # 1
+        raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
+    issued.check_moment()  # 2
+    excess = _check_usages(facts, terms, terms.usage) if terms.usage else []  # 3, 4
+    if issued.shown["ca"] and not asked.certificate_authority:  # 5
+        raise CertificateRefused("it makes the key an authority's, which was not asked for")
+    _judge_signatures(issued, terms.issued_by)  # 6
+    changed = [*excess, *_list_changed(issued, asked)]
+    warnings = [f"{place}: the issuer has changed what was asked for: {'; '.join(changed)}"] if changed else []
+    return warnings + (_check_policy(terms.policy, place, terms.usage, issued) if terms.usage else [])  # 7
+
+
+def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str]:
+    try:
+        _judge_key_usage(facts, terms.asked, usage)
+        _judge_purposes(facts, terms.asked, usage)
+    except CertificateRefused as error:
+        pairs = ((terms.asked.key_usage, facts.key_usage), (terms.asked.purposes, facts.extended_key_usage))
+        if not terms.may_exceed or any(asked and given and set(asked).isdisjoint(given) for asked, given in pairs):
+            raise
+        return [str(error)]
+    return []
+
+
+def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> list[str]:
+    """Warnings of the policy; raises PolicyRefused."""
+    if policy is None:
+        return []
+    # Here, so that a play without a policy loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
+        policy_enforcement,
+        policy_judge,
+        policy_loading,
+    )
+
+    begin, end = (times.parse(issued.shown[name]) for name in ("not_before", "not_after"))
+    violations = policy_judge.judge_certificate(
+        policy_loading.load_policy(policy),
+        usage,
+        not_before=begin,
+        not_after=end,
+        key_usage=issued.facts.key_usage or (),
+        extended_key_usage=issued.facts.extended_key_usage or (),
+    )
+    return policy_enforcement.refuse_violations((place, violation) for violation in violations)
+
+
+def _judge_key_usage(facts: CertificateFacts, asked: Content, usage: str) -> None:
+    surplus = [bit for bit in facts.key_usage or () if bit not in asked.key_usage]
+    if surplus or not (facts.key_usage or (facts.is_for_efs and usage in usages.NONSIGNING)):
+        what = f"allows {', '.join(surplus)}" if surplus else "has no key usage, and so allows everything"
+        most = ", ".join(asked.key_usage)
+        raise CertificateRefused(f"it {what}, and the key's usage is {usage}: have one issued with no more than {most}")
+
+
+def _judge_purposes(facts: CertificateFacts, asked: Content, usage: str) -> None:
+    if usage in usages.NONSIGNING:
+        surplus = usages.list_beyond_encryption(facts.key_usage, facts.extended_key_usage)
+    else:
+        allowed = [usages.EXTENDED_KEY_USAGES[name] for name in usages.ALLOWED_EXTENDED_KEY_USAGES[usage]]
+        # Of purposes that have no name here, those that were asked for.
+        allowed += filter(usages.is_own, asked.purposes)
+        surplus = tuple(oid for oid in facts.extended_key_usage or () if oid not in allowed)
+    if surplus:
+        named = ", ".join(map(usages.name_extended_key_usage, surplus))
+        raise CertificateRefused(f"it is for {named}, which the usage {usage} does not allow")
+    if asked.purposes and not facts.extended_key_usage:
+        named = ", ".join(map(usages.name_extended_key_usage, asked.purposes))
+        raise CertificateRefused(f"it has no extended key usage, and so is for everything and not only for {named}")
+
+
+def _judge_signatures(issued: Issued, issued_by: str | None) -> None:
+    above = list(issued.loaded[1:])
+    if issued_by is not None:
+        # What the issuer calls its own certificate goes before what stands in the chain.
+        above = [read(issued_by).loaded[0], *above[1:]]
+    for certificate, issuer in zip(issued.loaded, above):
+        if certificate.issuer != issuer.subject or not is_signed_by(certificate, issuer.public_key()):
+            names = [describe.make_printable(part.subject.rfc4514_string()) for part in (certificate, issuer)]
+            raise CertificateRefused(f"the certificate of {names[0]} is not signed by {names[1]}, its issuer")
+
+
+def _list_changed(issued: Issued, asked: Content) -> list[str]:
+    changed = []
+    subject, alternatives = issued.names
+    wanted = asked.subject.rfc4514_string()
+    if subject != wanted:
+        changed.append(f"the subject is {describe.make_printable(subject)!r} instead of {wanted!r}")
+    for what, names in (
+        ("left out", set(asked.alternatives) - set(alternatives)),
+        ("added", set(alternatives) - set(asked.alternatives)),
+    ):
+        if names:
+            changed.append(f"{what} {describe.make_printable(', '.join(sorted(names)))}")
+    present = {extension.oid.dotted_string for extension in issued.loaded[0].extensions}
+    return changed + [
+        f"left out the extension {extension.oid}" for extension in asked.further if extension.oid not in present
+    ]

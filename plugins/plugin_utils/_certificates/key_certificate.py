@@ -1,0 +1,263 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_certificate.
+
+1. The host sends its requests and certificates. A request that asks for something else than the task says goes to no
+   issuer: otherwise the host would choose the names in its certificate.
+2. A certificate that is valid and the key's own is kept.
+3. A new certificate is judged (issued.py, and the policy), and only then put in its place. If it is refused, the old
+   state stays, the other keys get theirs, and with a vault an event says so.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FileMissing,
+    FormatError,
+    KeyopsError,
+    OptionError,
+    Refusal,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key_certificate import HANDED_OVER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, checked_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+_SEEN = {"request": str, "certificate": str, "digest": str, "issued": str, "newer": bool}
+_FACTS = ("subject", "issuer", "serial", "not_before", "not_after", "key_usage", "extended_key_usage")
+
+
+@dataclass(frozen=True)
+class _Asked:
+    """A request, and the usage of its key."""
+
+    pem: str = field(repr=False)
+    content: request_profiles.Content
+    usage: str
+
+
+@dataclass(frozen=True)
+class _Plan:
+    """One item of ``keys``.
+
+    Attributes:
+        item, seen: the options, and what the host has.
+        asked: None in check mode, when the same run would have made the request.
+        before: the host's present certificate, or None.
+        problem: why there is no certificate to keep; empty when there is one.
+        after: the one that takes its place, or None.
+        refusal: why what was issued does not.
+        warnings: for the user.
+    """
+
+    item: dict
+    seen: dict = field(repr=False)
+    asked: _Asked | None
+    before: Issued | None
+    problem: str
+    after: Issued | None = None
+    refusal: Refusal | None = None
+    warnings: tuple[str, ...] = ()
+
+
+def run(task: ControllerTask) -> dict:
+    """The whole process; returns the task's result.
+
+    Raises:
+        OptionError: a request says something else than the task, or nothing was issued for a key that needs it.
+        HostFailed: CertificateRefused or PolicyRefused: what was issued is not used; all others are in their places.
+    """
+    plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
+    refused = [(plan, plan.refusal) for plan in plans if plan.refusal]
+    if not task.check_mode:
+        _write(task, plans)
+    if refused:
+        _refuse(task, refused, [_make_row(plan) for plan in plans])
+    return {
+        "changed": any(plan.problem for plan in plans),
+        "results": [_make_row(plan) for plan in plans],
+        "diff": [_make_difference(plan) for plan in plans if plan.problem],
+        "warnings": [text for plan in plans for text in plan.warnings],
+    }
+
+
+def _look(task: ControllerTask) -> list[dict]:
+    """What the host has, a row per item.
+
+    Raises:
+        FormatError: it answers something else.
+    """
+    reply = task.call("look")
+    with checked_form("its certificates"):
+        for row in reply.results:
+            canonical.check_fields(row, _SEEN, "a row")
+        if len(reply.results) != len(task.params["keys"]):
+            raise FormatError("the rows are not those of the task")
+    return list(reply.results)
+
+
+def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
+    try:
+        asked = _read_asked(task, item, seen)
+        before, problem = _judge_kept(asked, seen, item["renew_days"])
+        plan = _Plan(item, seen, asked, before, problem)
+        answer = item["issued"] or ("" if task.check_mode else seen["issued"])
+        if not problem or not answer:
+            if problem and not task.check_mode:
+                raise OptionError(
+                    f"issued: {problem}, and no issuer has given another; give its text, or have your tasks put it to "
+                    f"{item['certificate']}{HANDED_OVER}"
+                )
+            return plan
+        if asked is None:
+            raise FileMissing(f"path: there is no request at {item['path']}; make it with csr first")
+    except KeyopsError as error:
+        raise type(error)(f"{item['certificate']}: {error}") from error
+    return _judge(task, plan, asked, answer)
+
+
+# --- 1 -----------------------------------------------------------------------------------------------------------
+
+
+def _read_asked(task: ControllerTask, item: dict, seen: dict) -> _Asked | None:
+    if not seen["request"]:
+        if task.check_mode:
+            return None
+        raise FileMissing(f"path: there is no request at {item['path']}; make it with csr first")
+    try:
+        request = x509.load_pem_x509_csr(seen["request"].encode())
+        content = request_profiles.content_of(request)
+        der = request.public_bytes(serialization.Encoding.DER)
+        algorithm = identity.algorithm_of(certificate_parts.read(der, tolerant=False).public_key)
+    except (
+        FormatError,
+        ValueError,
+        UnsupportedAlgorithm,
+        x509.UnsupportedGeneralNameType,
+        x509.DuplicateExtension,
+    ) as error:
+        raise OptionError(f"path: the request at {item['path']} cannot be read; make it anew with csr") from error
+    usage = item["usage"] or usage_of(frozenset(content.key_usage))
+    if usage == CONFLICT:
+        raise OptionError("usage: is missing, and the request does not say one; say what the key is for")
+    if item["subject"] or item["subject_alt_name"]:
+        wanted = request_profiles.read_wanted(item, usage, content.key_id, algorithm).facts()
+        differing = [name for name, value in content.facts().items() if value != wanted[name]]
+        if differing:
+            raise OptionError(
+                f"{differing[0]}: the request at {item['path']} says {content.facts()[differing[0]]!r}, and the task "
+                f"{wanted[differing[0]]!r}; make the request anew with csr"
+            )
+    return _Asked(seen["request"], content, usage)
+
+
+# --- 2 -----------------------------------------------------------------------------------------------------------
+
+
+def _judge_kept(asked: _Asked | None, seen: dict, renew_days: int) -> tuple[Issued | None, str]:
+    """The host's present certificate, and why it cannot stay."""
+    if not seen["certificate"]:
+        return None, "there is none yet"
+    try:
+        before = issued.read(seen["certificate"])
+        before.check_moment()
+    except CertificateRefused as error:
+        return None, f"the present one cannot stay: {error}"
+    if asked is None or before.facts.key_id != asked.content.key_id:
+        return before, "the present one belongs to another key"
+    wanted = asked.content.subject.rfc4514_string(), asked.content.alternatives
+    # An issuer may have changed the names. Only who has asked for others since then is to get another certificate.
+    if seen["newer"] and before.names != wanted:
+        return before, "other names were asked for since the present one was issued"
+    if before.ends_within(datetime.timedelta(days=renew_days)):
+        return before, f"the present one ends at {before.shown['not_after']}"
+    return before, ""
+
+
+# --- 3 -----------------------------------------------------------------------------------------------------------
+
+
+def _judge(task: ControllerTask, plan: _Plan, asked: _Asked, answer: str) -> _Plan:
+    place = plan.item["certificate"]
+    try:
+        after = issued.read(answer)
+        terms = issued.Terms(asked.content, asked.usage, task.policy, plan.item["issued_by"])
+        warnings = issued.validate(after, terms, place)
+    except Refusal as error:
+        return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, refusal=error)
+    return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, after, warnings=tuple(warnings))
+
+
+def _write(task: ControllerTask, plans: Sequence[_Plan]) -> None:
+    wanted = [
+        {"path": plan.item["certificate"], "content": plan.after.pem, "digest": plan.seen["digest"]}
+        for plan in plans
+        if plan.after
+    ]
+    # What was handed over in a file is used up, or refused for good.
+    judged = [plan for plan in plans if plan.seen["issued"] and (plan.after or plan.refusal)]
+    handed = [plan.item["certificate"] + HANDED_OVER for plan in judged]
+    if wanted or handed:
+        task.call("write", {"write": wanted, "remove": handed})
+
+
+def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict]) -> None:
+    """Raise the first refusal, with the others' messages."""
+    messages = [f"{plan.item['certificate']}: {refusal}" for plan, refusal in refused]
+    if task.vault is not None and not task.check_mode:
+        key_ids = [plan.asked.content.key_id if plan.asked else "" for plan, dummy in refused]
+        keys = host_claims.list_event_keys(task.vault, task.host, list(zip(key_ids, messages)))
+        task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
+    message = (
+        f"what was issued is not used, and the old state stays: {'; '.join(messages)}. Have it revoked, and the "
+        "issuer's rules corrected"
+    )
+    failure = {"failed": True, "msg": message, "error_class": type(refused[0][1]).__name__}
+    raise HostFailed({**failure, "changed": any(row["changed"] for row in rows), "results": rows})
+
+
+def _make_row(plan: _Plan) -> dict:
+    shown = plan.after or plan.before
+    return {
+        "key": plan.item["key"],
+        "path": plan.item["path"],
+        "certificate": plan.item["certificate"],
+        "changed": bool(plan.problem) and not plan.refusal,
+        "problem": plan.problem or None,
+        "key_id": plan.asked.content.key_id if plan.asked else None,
+        "usage": plan.asked.usage if plan.asked else plan.item["usage"],
+        "request": plan.asked.pem if plan.asked else None,
+        **(_describe(shown) if shown else dict.fromkeys(_FACTS)),
+    }
+
+
+def _describe(issue: Issued) -> dict:
+    return {name: issue.shown[name] for name in _FACTS}
+
+
+def _make_difference(plan: _Plan) -> dict:
+    place = plan.item["certificate"]
+    before, after = (_describe(issue) if issue else "" for issue in (plan.before, plan.after))
+    asked = plan.asked.content.facts() if plan.asked else {"key_id": "of a key that is not made yet"}
+    return {"before_header": place, "after_header": place, "before": before, "after": after or asked}

@@ -1,0 +1,78 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validates the certificate of each successor (issued.py), however it got to ``*.next``.
+
+It may allow more than its CSR requests, with a warning: public CAs add keyEncipherment for RSA keys, and such keys must
+still be rotated. The certificate of an archived key never allows more than encryption.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, Refusal, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+except ImportError as error:
+    note_missing_library(error)
+
+_SEEN = dict.fromkeys(("certificate", "request", "digest", "problem", "archived_usage"), str)
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """About the file with this digest; ``problem`` is None if it may be used."""
+
+    digest: str
+    problem: str | None
+    warnings: tuple[str, ...] = ()
+
+
+def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict:
+    """The verdict on the certificate of one successor; raises FormatError if the host has not sent it."""
+    with checked_form("its certificates"):
+        sent = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
+        if not isinstance(sent, dict) or item["key"] not in sent:
+            raise FormatError("a successor's certificate is missing")
+        seen = sent[item["key"]]
+        canonical.check_fields(seen, _SEEN, "a certificate")
+    if seen["problem"]:
+        return Verdict(seen["digest"], seen["problem"])
+    path, usage = f"{item['certificate']}.next", seen["archived_usage"] or item["usage"] or row["usage"]
+    try:
+        certificate = issued.read(seen["certificate"])
+        terms = _make_terms(certificate, seen, row["next_key_id"], usage if usage in USAGE_BITS else None)
+        warnings = issued.validate(certificate, replace(terms, policy=policy), path)
+    except Refusal as error:
+        return Verdict(seen["digest"], f"{path}: {error}")
+    return Verdict(seen["digest"], None, tuple(warnings))
+
+
+def _make_terms(certificate: issued.Issued, seen: dict, key_id: str, usage: str | None) -> issued.Terms:
+    """Without a CSR of this key, the key's usage says what is requested."""
+    bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
+    asked = _read_request(seen["request"])
+    if asked is None or asked.key_id != key_id:
+        names = certificate.loaded[0].subject, certificate.names[1]
+        asked = Content(key_id, *names, bits, (), usage in (None, "certificate_signing"), frozenset(), None, ())
+    if not seen["archived_usage"]:
+        return issued.Terms(replace(asked, key_usage=asked.key_usage or bits), usage, may_exceed=True)
+    return issued.Terms(replace(asked, key_usage=tuple(sorted(usages.NONSIGNING_BITS))), usage)
+
+
+def _read_request(text: str) -> Content | None:
+    """None if there is no CSR, or one of another program that requests more than can be compared."""
+    try:
+        return request_profiles.content_of(x509.load_pem_x509_csr(text.encode()))
+    except (FormatError, ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        return None

@@ -1,0 +1,164 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Moving a vault, in five steps:
+
+1. Compare. Before anything is written: the destination must hold nothing but objects of the source.
+2. Copy what it lacks; sealed keys and shares come before records, events last.
+3. Verify: the contents of all objects in both vaults, once more. What came into the source meanwhile is copied.
+4. Close the source: its next event says where the vault goes on. The event claims its number in the source, so it
+   stands behind everything that was done there before, and whatever is done there later can be seen to be later.
+5. Copy what came until then, that event too, and verify the destination's log against the source's head.
+
+Both logs then end with the same event, so the log goes on in the destination without a break, and the vault can move
+back later to where it was. A killed run is run again: it compares both vaults and goes on.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping
+from dataclasses import asdict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, OptionError, VaultStillUsed
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies.vault_copy import Copier, Count
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, event_log, moved_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault
+
+#: Seconds between two words about the progress.
+_PAUSE = 10.0
+
+#: What was found or copied in each folder.
+_Counts = Mapping[str, Count]
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of vault_migration.
+
+    Args:
+        task: its vaults ``source`` and ``destination`` are NamedVaults.
+
+    Raises:
+        OptionError: when both are one vault.
+        VaultsDiffer: when the destination has anything that the source has not; nothing was overwritten.
+        VaultStillUsed: when the source was written to after it was closed.
+        EventLogError: when the destination's log does not verify as the source's does.
+    """
+    source, destination = task.vaults["source"], task.vaults["destination"]
+    if source.place == destination.place:
+        raise OptionError("destination: it is the same vault as the source; give another one")
+    walk = _Walks(source, destination, task.show)
+    counts = walk.all("comparing", Copier.compare)
+    missing = _count_copied(counts)
+    if task.check_mode:
+        closed = _find_closing(source, destination)
+        return _make_result(counts, missing, closed or event_log.read_head(source), bool(missing or not closed))
+    if missing:
+        missing = _count_copied(walk.all("copying", Copier.copy))
+        counts = walk.all("verifying", Copier.verify)
+        missing += _count_copied(counts)
+    head = _find_closing(source, destination) or _close(task, counts)
+    last = walk.all("completing", Copier.complete)
+    missing += _count_copied(last)
+    _check_closed(source, head)
+    warnings = [*_check_log(source, destination, head), *_warn_of_strangers(source)]
+    counts = {folder: Count(last[folder].objects, 0, counts[folder].destroyed) for folder in last}
+    return {**_make_result(counts, missing, head, bool(missing)), "warnings": warnings}
+
+
+class _Walks:
+    """Walks through all folders of both vaults, with a word to the user now and then."""
+
+    def __init__(self, source: Vault, destination: Vault, show: Callable[[str], None]) -> None:
+        self._copier = Copier(source, destination, self._tell)
+        self._show, self._doing, self._last = show, "", time.monotonic()
+
+    def all(self, doing: str, work: Callable[[Copier, str], Count]) -> dict[str, Count]:
+        self._doing = doing
+        return {folder: work(self._copier, folder) for folder in paths.FOLDERS}
+
+    def _tell(self, folder: str, number: int) -> None:
+        if time.monotonic() > self._last + _PAUSE:
+            self._last = time.monotonic()
+            self._show(f"vault_migration: {self._doing}, {number} objects of {folder}/ so far")
+
+
+def _count_copied(counts: _Counts) -> Counter:
+    """How many objects were, or are to be, copied; only folders with any."""
+    return Counter({folder: count.missing for folder, count in counts.items() if count.missing})
+
+
+def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
+    """The head of the source, when its last event says that the vault goes on in this destination."""
+    head = event_log.read_head(source)
+    event = _find_event(source, head.number)
+    is_closed = event and event.action == moved_vault.ACTION and event.detail.startswith(f"to {destination.place}: ")
+    return head if is_closed else None
+
+
+def _close(task: ControllerTask, counts: _Counts) -> Head:
+    source, destination = task.vaults["source"], task.vaults["destination"]
+    number = sum(count.objects for count in counts.values())
+    return event_log.append(
+        source,
+        action=moved_vault.ACTION,
+        outcome="success",
+        actor=task.actor,
+        host=task.host,
+        detail=moved_vault.write_detail(destination.place, source.place, number),
+        signing_key=task.log_signing_key,
+    )
+
+
+def _check_closed(source: NamedVault, closed: Head) -> None:
+    last = event_log.read_head(source).number
+    if last == closed.number:
+        return
+    event = _find_event(source, last)
+    who = f" ({event.action} by {event.actor} for {event.host})" if event else ""
+    raise VaultStillUsed(
+        f"source: event {last}{who} was written after event {closed.number}, which says that the vault goes on "
+        "elsewhere. Stop all plays, timers and agents that use the source, then run again"
+    )
+
+
+def _find_event(vault: Vault, number: int) -> Event | None:
+    return next(event_statement.parse_all(vault.read([paths.event(number)]).values()), None)
+
+
+def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
+    """Warnings: problems of the log that came along from the source."""
+    problems = _list_problems(destination, head)
+    if problems and problems != _list_problems(source, head):
+        raise EventLogError(f"destination: the log does not verify: {problems[0].text}; see lifecycle_log_info")
+    return [f"the log of the source has a problem that came along: {problem.text}" for problem in problems[:10]]
+
+
+def _list_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
+    """What does not verify, but for strangers, which stay where they are."""
+    return [
+        problem for problem in event_log.verify(vault, [head], since=head.number).problems if problem.kind != "stranger"
+    ]
+
+
+def _warn_of_strangers(source: Vault) -> list[str]:
+    """A warning when something in the source is no object of a vault."""
+    names = [path for folder in paths.FOLDERS for path in source.strangers(f"{folder}/", 10)]
+    shown = ", ".join(repr(name[:100]) for name in names[:10])
+    return [f"the source holds what is no object of a vault; it was left there: {shown}"] if names else []
+
+
+def _make_result(counts: _Counts, copied: Counter, head: Head, changed: bool) -> dict:
+    rows = [
+        {"prefix": f"{folder}/", "objects": count.objects, "copied": copied[folder], "destroyed": count.destroyed}
+        for folder, count in counts.items()
+    ]
+    return {"changed": changed, "results": rows, "head": asdict(head)}

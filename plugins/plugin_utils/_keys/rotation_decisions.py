@@ -1,0 +1,137 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Which keys are due, and which predecessors go. Every rule of key_rotation_info is here.
+
+Nothing in this file asks a vault or a host. What is due follows from facts alone, so that a run that was killed, or an
+order that comes twice, rotates nothing twice: an order names the key ID that is to go, or the moment before which a
+key was made. A rotation that has begun is always finished, whether its reason still holds or not.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+
+@dataclass(frozen=True)
+class KeyHistory:
+    """What the vault knows of a host's keys; nothing without a vault.
+
+    Attributes:
+        made: by key ID, since when a key exists.
+        archived: the keys of which there is any record, sound or not: none of them is destroyed as one that signs.
+    """
+
+    made: Mapping[str, datetime.datetime] = field(default_factory=dict)
+    archived: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True)
+class Wish:
+    """The options, read.
+
+    Attributes:
+        key_ids: keys that are to go.
+        before: keys that were made before this moment are to go; None: none for that.
+        ahead: how long before the end of its certificate or its period a key is due, but at most for the last third of
+            either: certificates that are never valid for longer than this would be replaced on every run.
+        keep: how long a predecessor stays after it was replaced; empty: the policy alone decides.
+        policy: the loaded policy, or None.
+    """
+
+    key_ids: frozenset[str]
+    before: datetime.datetime | None
+    ahead: datetime.timedelta
+    now: datetime.datetime
+    keep: str
+    policy: Any = field(default=None, repr=False)
+
+    def is_near(self, begin: datetime.datetime, end: datetime.datetime) -> bool:
+        """Whether what began and ends at these moments is to be replaced."""
+        return end - min(self.ahead, (end - begin) / 3) <= self.now
+
+
+def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
+    """A row of the results.
+
+    Args:
+        row: what the host says of a key, as rotation_rows.py has checked it.
+        item: the key's options.
+    """
+    since = history.made.get(row["key_id"]) or (times.parse(row["modified"]) if row["modified"] else None)
+    reasons = list(_find_reasons(row, item, wish, since)) if since else []
+    state = "due" if reasons and row["state"] == "current" else row["state"]
+    shown = ("key", "key_id", "next", "next_key_id", "algorithm", "usage", "not_after", "problem")
+    return {
+        **{name: row[name] for name in shown},
+        **{"state": state, "reasons": reasons, "made": times.write_time(since) if since else None},
+        "old": [
+            {
+                **{name: old[name] for name in ("key", "key_id", "replaced")},
+                **{"signs": only_signs(old, history.archived), "retire": _is_over(old, row, wish, history)},
+            }
+            for old in row["old"]
+        ],
+    }
+
+
+def only_signs(old: dict, archived: frozenset[str]) -> bool:
+    """Whether a predecessor is a key that signs and nothing else."""
+    return old["signs"] and old["key_id"] not in archived
+
+
+def list_remarks(row: dict, wish: Wish, history: KeyHistory) -> Iterator[str]:
+    """What somebody has to look at, because no rotation does it."""
+    for old in row["old"]:
+        if row["key_id"] is None:
+            yield f"{row['key']}: there is no key; {old['key']} is an old one of it, and stays"
+        elif only_signs(old, history.archived) and _is_settled(old, row):
+            yield f"{old['key']}: an old key that signs; remove it with private_key when nothing needs it"
+        elif not old["archived"] and _is_settled(old, row) and _is_time_over(old, row, wish, history):
+            yield f"{old['key']}: its time is over, but this host has no receipt of its archive, so it stays"
+
+
+def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -> Iterator[str]:
+    if row["key_id"] in wish.key_ids:
+        yield "its key ID was named"
+    if wish.before and since < wish.before:
+        yield f"it was made before {times.write_time(wish.before)}"
+    if item["algorithm"] and item["algorithm"] != row["algorithm"]:
+        yield f"its algorithm is {row['algorithm']}, and {item['algorithm']} is wanted"
+    if row["not_after"] and wish.is_near(times.parse(row["not_before"]), times.parse(row["not_after"])):
+        yield f"its certificate ends at {row['not_after']}"
+    rule = wish.policy.rule_for(row["usage"]).get("originator_usage_period") if wish.policy else None
+    if rule and wish.is_near(since, times.find_period_end(since, rule.value)):
+        end = times.write_time(times.find_period_end(since, rule.value))
+        yield f"its period of use ({rule.value}, {rule.source}) ends at {end}"
+
+
+def _is_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:
+    """Whether a predecessor goes: one that decrypts, whose time is over, and of whose archive there is a receipt.
+
+    It goes only beside another key in its place, with nothing begun. One that signs never goes here: the step
+    ``announced`` destroys it, or somebody needs it for the way back.
+    """
+    if only_signs(old, history.archived) or not old["archived"] or not _is_settled(old, row):
+        return False
+    return _is_time_over(old, row, wish, history)
+
+
+def _is_settled(old: dict, row: dict) -> bool:
+    """Whether a rotation on that host replaced it, and its path has the key that came after it, for good."""
+    in_place = row["state"] == "current" and not row["begun"] and row["key_id"] not in (None, old["key_id"])
+    return in_place and old["replaced"] is not None
+
+
+def _is_time_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:
+    if wish.keep and old["replaced"] and times.find_period_end(times.parse(old["replaced"]), wish.keep) <= wish.now:
+        return True
+    rule = wish.policy.rule_for(row["usage"]).get("recipient_usage_period") if wish.policy else None
+    since = history.made.get(old["key_id"])
+    return bool(rule and since and times.find_period_end(since, rule.value) <= wish.now)

@@ -1,0 +1,148 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The heads of a vault's event log that this controller has seen, kept outside the vault (docs/formats.md).
+
+A restored backup lacks some of them, also after its log has grown past their numbers. A log is identified by its first
+event, so a new vault at an old path starts afresh. A head binds the location where it was seen: agents' copies and
+restore exercises have their own events. The head of a hold or a destruction binds every copy of the vault.
+
+Each head is an empty file, so parallel workers need no lock and a killed run leaves nothing half-written.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError, VaultRolledBack
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_EVERYWHERE = "all"
+_NAME = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
+#: Files of one scope at which the older ones are compared with the vault and removed.
+_MOST = 32
+
+
+def locate_state() -> Path:
+    """The controller's state directory."""
+    return Path(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "keyops-controller")
+
+
+def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
+    """Keep a head that the vault has now.
+
+    Raises:
+        StateError: the state directory cannot be written.
+    """
+    if (directory := _locate(vault)) is None:
+        return
+    scope = _EVERYWHERE if binds_copies else _name_scope(vault)
+    try:
+        locate_state().mkdir(mode=0o700, parents=True, exist_ok=True)
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (directory / f"{scope}-{head.number}-{head.digest}").touch(mode=0o600)
+        if binds_copies:
+            _sync(directory)
+        older = {path: known for path, known in _list(directory, [scope]).items() if known.number < head.number}
+        if len(older) >= _MOST:
+            lost = event_log.find_lost(vault, older.values())
+            _remove(path for path, known in older.items() if known not in lost)
+    except OSError as error:
+        raise _explain_failure(error) from error
+
+
+def find_lost(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
+    """The known and the expected heads that the vault's log does not have, the highest last.
+
+    Raises:
+        StateError: the state directory cannot be read.
+    """
+    return event_log.find_lost(vault, [*_read(vault).values(), *expected])
+
+
+def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
+    """A message if the vault is behind a known head."""
+    if not (lost := find_lost(vault, expected)):
+        return None
+    return (
+        f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
+        "before, so later holds, destructions and keys may be missing. Run the playbook merge with a newer copy if "
+        "there is one, and then with -e keyops_accept_rollback=REASON (docs/vault.md)"
+    )
+
+
+def list_warnings(vault: Vault) -> list[str]:
+    """For a recovery, which nothing here may stop."""
+    try:
+        return [message] if (message := explain_rollback(vault)) else []
+    except StateError as error:
+        return [str(error)]
+
+
+def require_current(vault: Vault, expected: Iterable[Head] = ()) -> None:
+    """Raise VaultRolledBack if the vault is behind a known head."""
+    if message := explain_rollback(vault, expected):
+        raise VaultRolledBack(f"nothing was destroyed, because {message}")
+
+
+def forget(vault: Vault, heads: Iterable[Head]) -> None:
+    """Stop expecting heads whose loss was accepted."""
+    accepted = set(heads)
+    try:
+        _remove(path for path, known in _read(vault).items() if known in accepted)
+    except OSError as error:
+        raise _explain_failure(error) from error
+
+
+def _locate(vault: Vault) -> Path | None:
+    """None for a vault without events, and for a request that is carried in a file."""
+    if not vault.place or vault.place.startswith("request_file "):
+        return None
+    first = vault.read([paths.event(1)]).get(paths.event(1))
+    return None if first is None else locate_state() / "heads" / canonical.hash_bytes(first)
+
+
+def _name_scope(vault: Vault) -> str:
+    return canonical.hash_bytes(os.fsencode(vault.place))[:16]
+
+
+def _read(vault: Vault) -> Mapping[Path, Head]:
+    directory = _locate(vault)
+    try:
+        return _list(directory, [_EVERYWHERE, _name_scope(vault)]) if directory else {}
+    except (FileNotFoundError, NotADirectoryError):
+        return {}
+    except OSError as error:
+        raise _explain_failure(error) from error
+
+
+def _list(directory: Path, scopes: list[str]) -> dict[Path, Head]:
+    matches = (match for name in os.listdir(directory) if (match := _NAME.fullmatch(name)) and match[1] in scopes)
+    return {directory / match[0]: Head(int(match[2]), match[3]) for match in matches}
+
+
+def _remove(files: Iterable[Path]) -> None:
+    for path in files:
+        path.unlink(missing_ok=True)
+
+
+def _sync(directory: Path) -> None:
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _explain_failure(error: OSError) -> StateError:
+    return StateError(
+        f"the controller cannot keep the head of the event log in {locate_state()} ({error.strerror}), so it would "
+        "not detect a restored backup; set XDG_STATE_HOME to a writable directory that persists"
+    )

@@ -1,0 +1,59 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Reading and verifying the event log for the user."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of lifecycle_log_info.
+
+    Raises:
+        OptionError: when a head, a number or a certificate cannot be.
+    """
+    since = task.params["since"]
+    if since < 1:
+        raise OptionError("since: the first event has the number 1")
+    certificates = read_certificates(task.params["signing_certificates"], "signing_certificates")
+    report = event_log.verify(task.vault, _read_heads(task.params["expected_heads"]), certificates, since)
+    task.log.remember_head(report.head)
+    known = {mark.lower() for mark in task.params["known_problems"]}
+    problems = [{**asdict(problem), "known": problem.mark in known} for problem in report.problems]
+    new = [problem for problem in problems if not problem["known"]]
+    result = {
+        **{"changed": False, "valid": not new},
+        **{"head": asdict(report.head), "problems": problems},
+        "events": [_describe_event(event) for event in report.events],
+    }
+    if new and task.params["fail_on_problems"]:
+        texts = "; ".join(problem["text"] for problem in new[:5])
+        more = len(new) - 5
+        ending = f"; and {more} more" if more > 0 else ""
+        result.update(failed=True, error_class=EventLogError.__name__, msg=f"The log does not verify: {texts}{ending}")
+    return result
+
+
+def _read_heads(options: list[dict]) -> list[Head]:
+    try:
+        return [Head(item["number"], check_digest(item["digest"])) for item in options]
+    except FormatError as error:
+        raise OptionError("expected_heads: a digest is not 64 lower-case hexadecimal digits") from error
+
+
+def _describe_event(event: Event) -> dict:
+    facts = asdict(event)
+    # ``keys`` would be the dictionary's method in Jinja.
+    del facts["keys"]
+    return {**facts, "on_keys": [{"key_id": key_id, "detail": detail} for key_id, detail in event.keys]}

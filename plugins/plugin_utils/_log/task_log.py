@@ -1,0 +1,95 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Writes the events of one task: what succeeded, and what was refused or failed, before the error goes on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyopsError,
+    RecoveryError,
+    Refusal,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class TaskLog:
+    """The event log, with the author of this task's events."""
+
+    vault: Vault
+    actor: str
+    host: str
+    signing_key: Any = field(repr=False)
+    check_mode: bool
+    warn: Callable[[str], None] = field(repr=False)
+
+    def write(
+        self,
+        action: str,
+        outcome: str,
+        keys: Iterable[tuple[str, str]] = (),
+        detail: str = "",
+        new_keys: bool = False,
+    ) -> Head:
+        """Append one event.
+
+        Args:
+            action: for example ``archive``.
+            outcome: ``success``, ``refused``, ``failed`` or ``alarm``.
+            keys: pairs of key ID (or the empty string) and a detail. Control characters are escaped.
+            new_keys: a vault that went on elsewhere refuses the event (``VaultMoved``).
+        """
+        head = event_log.append(
+            self.vault,
+            action=action,
+            outcome=outcome,
+            keys=[(key_id, show(text)) for key_id, text in keys],
+            detail=show(detail)[:1000],
+            actor=self.actor,
+            host=self.host,
+            signing_key=self.signing_key,
+            new_keys=new_keys,
+        )
+        self.remember_head(head, binds_copies=action in ("hold", "destroy"))
+        return head
+
+    def remember_head(self, head: Head, binds_copies: bool = False) -> None:
+        """Keep a head outside the vault. Work that is done does not fail for want of a state directory."""
+        if not self.check_mode:
+            try:
+                known_heads.remember(self.vault, head, binds_copies)
+            except StateError as error:
+                self.warn(str(error))
+
+    @contextmanager
+    def refusals_recorded(self, action: str, key_ids: Iterable[str]) -> Iterator[None]:
+        """Log an error of the block, and re-raise it. Nothing is written in check mode or without a vault."""
+        try:
+            yield
+        except KeyopsError as error:
+            if self.vault is not None and not self.check_mode:
+                outcome = "refused" if _is_refusal(error) else "failed"
+                self.write(action, outcome, [(key_id, "") for key_id in key_ids], f"{_name_class(error)}: {error}")
+            raise
+
+
+def _name_class(error: KeyopsError) -> str:
+    """Of a failure on a host, the class that the host reported."""
+    return str(getattr(error, "result", {}).get("error_class", type(error).__name__))
+
+
+def _is_refusal(error: KeyopsError) -> bool:
+    error_class = getattr(_errors, _name_class(error), None)
+    return isinstance(error_class, type) and issubclass(error_class, (Refusal, RecoveryError))

@@ -1,0 +1,43 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""When recovery agents have last proven that their keys open their shares, as the vault has it."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: How long a proof counts.
+LASTING = datetime.timedelta(days=183)
+
+
+def read(vault: Vault, agents: Mapping[str, bytes]) -> dict[str, Proof]:
+    """By agent ID, the agent's last proof, passed or failed.
+
+    Args:
+        agents: by ID the signing certificate.
+    """
+    proofs: dict[str, Proof] = {}
+    try:
+        kept = numbered.read(vault, paths.proof, agents)
+    except VaultForbidden:
+        return {}
+    for agent_id, envelopes in kept.items():
+        distinct = dict.fromkeys(envelopes)  # a second copy of a proof is not a new proof
+        for proof in Proof.list_verified(distinct, agents[agent_id], agent_id=agent_id):
+            # Neither a wrong clock nor an old proof that is merged late may hide a failure.
+            if proof.failed or proof.created >= proofs.get(agent_id, proof).created:
+                proofs[agent_id] = proof
+    return proofs
+
+
+def is_current(proof: Proof | None, now: datetime.datetime) -> bool:
+    """Whether an agent's last proof passed, and is recent enough to count."""
+    return proof is not None and not proof.failed and proof.created >= times.write_time(now - LASTING)

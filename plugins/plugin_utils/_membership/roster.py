@@ -1,0 +1,151 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Today's recovery agents: those of the inventory, with their last proofs. An agent is a pair of keys, not a name."""
+
+from __future__ import annotations
+
+import datetime
+import functools
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    OptionError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    note_missing_library(error)
+
+
+@dataclass(frozen=True)
+class Agent:
+    """One of today's agents.
+
+    Attributes:
+        groups: names of the recovery groups that list them.
+        expires: when the first of their encryption and signing certificates expires.
+        proof: their last proof, passed or failed.
+        is_proven: it passed, is recent, and they are not lost.
+    """
+
+    name: str
+    agent_id: str
+    signer_id: str
+    signing_certificate: bytes = field(repr=False)
+    groups: tuple[str, ...]
+    expires: datetime.datetime
+    is_lost: bool = False
+    proof: Proof | None = None
+    is_proven: bool = False
+
+    @property
+    def can_approve(self) -> bool:
+        """Whether nothing is known against their keys."""
+        return not self.is_lost and not (self.proof and self.proof.failed)
+
+
+class Roster:
+    """The agents, by their keys; ``problems`` names those of the inventory whose certificates cannot be read."""
+
+    def __init__(self, agents: Iterable[Agent] = (), problems: Iterable[str] = ()) -> None:
+        self.agents, self.problems = tuple(agents), tuple(dict.fromkeys(problems))
+        self.agent_ids = frozenset(agent.agent_id for agent in self.agents)
+        self.group_names = frozenset(name for agent in self.agents for name in agent.groups)
+        self._by_keys = {(agent.agent_id, agent.signer_id): agent for agent in self.agents}
+
+    def find(self, recorded: RecordedAgent) -> Agent | None:
+        """The agent who has both keys that a record names."""
+        return self._by_keys.get((recorded.agent_id, _read_key_id(recorded.signing_certificate)))
+
+
+def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
+    """The agents of the option ``recovery_groups``. Expired certificates and repeated groups are accepted.
+
+    Args:
+        archived: the revisions of each key. Without groups, the agents of the newest ones are taken for today's.
+
+    Raises:
+        RecoveryGroupError: ``lost`` names somebody who is not in the group.
+    """
+    problems: list[str] = []
+    listed = list(_list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived))
+    lost = {agent.agent_id for agent in listed if agent.is_lost}
+    merged: dict[tuple[str, str], Agent] = {}
+    for agent in listed:
+        first = merged.get((agent.agent_id, agent.signer_id), agent)
+        merged[agent.agent_id, agent.signer_id] = replace(
+            first,
+            groups=tuple(dict.fromkeys((*first.groups, *agent.groups))),
+            expires=max(first.expires, agent.expires),
+            is_lost=agent.agent_id in lost,
+        )
+    return Roster((_add_proof(vault, agent) for agent in merged.values()), problems)
+
+
+def _add_proof(vault: Vault, agent: Agent) -> Agent:
+    proof = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate}).get(agent.agent_id)
+    return replace(agent, proof=proof, is_proven=not agent.is_lost and agent_proofs.is_current(proof, times.now()))
+
+
+def _list_configured(recovery_groups: Sequence[Mapping], problems: list[str]) -> Iterator[Agent]:
+    for group in recovery_groups:
+        lost = groups.read_lost(group)
+        for option in group.get("agents") or ():
+            name, group_name = str(option.get("name")), str(group.get("name"))
+            where = f"recovery_groups: group {group_name!r}, agent {name!r}"
+            try:
+                encryption, signing = (
+                    agent_certificate.read_certificate(str(option.get(member)), f"{where}: {member}", None)
+                    for member in ("encryption_certificate", "signing_certificate")
+                )
+            except OptionError as error:
+                problems.append(f"{error}. This agent is not counted")
+                continue
+            yield replace(_make_agent(name, group_name, encryption, signing), is_lost=name in lost)
+
+
+def _list_recorded(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
+    distinct = dict.fromkeys(
+        (agent.name, group.name, agent.encryption_certificate, agent.signing_certificate)
+        for revisions in archived
+        for revision in revisions[-1:]
+        for group in revision.groups
+        for agent in group.agents
+    )
+    return (agent for facts in distinct if (agent := _make_agent(*facts)).signer_id)
+
+
+def _make_agent(name: str, group: str, encryption: bytes, signing: bytes) -> Agent:
+    expires = min(read_not_after(encryption), read_not_after(signing))
+    return Agent(name, _read_key_id(encryption), _read_key_id(signing), signing, (group,), expires)
+
+
+@functools.lru_cache(maxsize=1024)  # every record names the same few agents
+def _read_key_id(certificate: bytes) -> str:
+    """Empty for a certificate with which nothing can be verified: it matches no agent."""
+    try:
+        public_keys.load_of_certificate(certificate)
+        return identity.key_id_of_certificate(certificate)
+    except FormatError:
+        return ""
+
+
+def read_not_after(der: bytes) -> datetime.datetime:
+    """When a certificate expires; one that cannot be read counts as expired."""
+    try:
+        return agent_certificate.read_moment(x509.load_der_x509_certificate(der), "not_valid_after")
+    except (ValueError, TypeError, x509.InvalidVersion):
+        return datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)

@@ -1,0 +1,254 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Rejects, before anything changes, what the policy of a task forbids; and warns of what it only advises against.
+
+Only tasks with a policy come here: a play without one loads none of these files.
+
+The options are judged first, without the host. Some facts only the host knows: the usage of an existing key, the owner
+of a new file. They are judged after a call that changes nothing: the module in check mode, or the first step of
+key_archive.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_judge, policy_loading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
+
+_NONSIGNING = ("key_transport", "key_agreement")
+
+#: The place of a key, and a rule that it breaks.
+PlacedViolations = list[tuple[str, Violation]]
+
+
+def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
+    """Return warnings of what the policy only advises against.
+
+    Raises:
+        PolicyRefused: lists everything that the policy forbids.
+    """
+    unique = list(dict.fromkeys(violations))
+    refused = [f"{place}: {violation.message()}" for place, violation in unique if violation.enforced]
+    if refused:
+        number = f"{len(refused)} times: " if refused[1:] else ""
+        raise PolicyRefused(f"refused by the policy, and nothing was changed: {number}{'. '.join(refused)}")
+    return [f"{place}: {violation.message()}" for place, violation in unique]
+
+
+# --- private_key -------------------------------------------------------------------------------------------------
+
+
+def check_private_key(option: object, items: Sequence[dict], predicted: HostReply | None = None) -> list[str]:
+    """Return warnings for the keys of a private_key task, as wanted and as predicted, or raise PolicyRefused."""
+    policy = policy_loading.load_policy(option)
+    violations = [(item["key"], violation) for item in items for violation in _judge_wished(policy, item)]
+    warnings = refuse_violations([*violations, *(_judge_predicted(policy, items, predicted) if predicted else ())])
+    _demand_archivable(policy, items)
+    return warnings
+
+
+def needs_prediction(option: object, items: Sequence[dict]) -> bool:
+    """Whether only the host knows what one of these keys will be."""
+    policy = policy_loading.load_policy(option)
+    return any(_is_up_to_host(policy, item) for item in items)
+
+
+def warn_of_kept_modes(option: object, items: Sequence[dict], reply: HostReply) -> list[str]:
+    """Warnings for existing files whose mode breaks the policy, and which the task leaves as they are.
+
+    Only the host knows these modes. Nothing about the files has changed, so they do not stop the other keys.
+    """
+    policy = policy_loading.load_policy(option)
+    pairs = zip(items, reply.results)
+    rows = [row for item, row in pairs if row["state"] == "present" and row["key_id"] and item["mode"] is None]
+    broken = [
+        (row["key"], violation)
+        for row in rows
+        for violation in policy_judge.judge_file(policy, row["usage"], mode=_read_mode(row["mode"]))
+    ]
+    return refuse_violations(
+        (key, replace(violation, enforced=False, remedy="name the mode in the task")) for key, violation in broken
+    )
+
+
+def _judge_wished(policy: Policy, item: dict) -> list[Violation]:
+    usage = item["usage"]
+    violations = list(_judge_kept_unarchived(policy, item)) if item["destroy_unarchived"] else []
+    if item["state"] == "absent":
+        return violations
+    violations += policy_judge.judge_algorithm(policy, usage, item["algorithm"])
+    if _is_on_token(item["key"]):
+        return [
+            *violations,
+            *policy_judge.judge_protection(policy, usage, "token"),
+            *_judge_wished_on_token(policy, item),
+        ]
+    encrypted = item["passphrase"] is not None
+    violations += policy_judge.judge_protection(policy, usage, "file")
+    # A new file gets 0600 where the task names no mode.
+    violations += policy_judge.judge_file(
+        policy, usage, mode=_read_mode(item["mode"] or "0600"), encrypted=encrypted, **_names(item)
+    )
+    return violations
+
+
+def _judge_wished_on_token(policy: Policy, item: dict) -> Iterable[Violation]:
+    """What is wrong with the options of a key on a token: its archive, and the request made with it."""
+    usage, request = item["usage"], item.get("request")
+    if item.get("archive") == "never":
+        remedy = "say archive: required, or leave the option out"
+        for broken in policy_judge.judge_archive(policy, usage, False):
+            yield replace(broken, text="archive: never makes a key that nothing can archive", remedy=remedy)
+    if usage and request:
+        purposes = request.get("extended_key_usage") or ()
+        yield from policy_judge.judge_certificate(
+            policy, usage, key_usage=usages.list_key_usage_bits(usage), extended_key_usage=purposes
+        )
+
+
+def _demand_archivable(policy: Policy, items: Iterable[dict]) -> None:
+    """Where the policy requires an archive, let the token make only a key that can be archived."""
+    for item in items:
+        if _is_on_token(item["key"]) and item["state"] == "present" and item.get("archive") == "possible":
+            rule = policy.rule_for(item["usage"]).get("archive")
+            if rule and rule.enforced and rule.value == "required":
+                item["archive"] = "required"
+
+
+def _judge_kept_unarchived(policy: Policy, item: dict) -> Iterable[Violation]:
+    for usage in [item["usage"]] if item["usage"] else _NONSIGNING:
+        for broken in policy_judge.judge_archive(policy, usage, False):
+            text = "destroy_unarchived: true would lose a key without its archive"
+            yield replace(broken, text=text, remedy="leave the option out, and archive the key first")
+
+
+def _is_up_to_host(policy: Policy, item: dict) -> bool:
+    """Whether only the host knows what the key will be: it may keep another key, or use a default of its own."""
+    if item["state"] == "absent":
+        return False
+    rules = policy.rule_for(item["usage"])
+    kept = item["regenerate"] in ("never", "partial_idempotence")
+    named = not _is_on_token(item["key"]) and any(
+        rule in rules and item[option] is None for rule, option in (("owners", "owner"), ("groups", "group"))
+    )
+    return kept or named or item["algorithm"] is None
+
+
+def _judge_predicted(policy: Policy, items: Sequence[dict], reply: HostReply) -> PlacedViolations:
+    """What is wrong with the keys as they will be. A key that waits for the vault's word is skipped."""
+    going = {item["key"] for item in (reply.relay or {}).get("unconfirmed", [])}
+    violations: PlacedViolations = []
+    for item, row in zip(items, reply.results):
+        if row["state"] == "present" and row["key"] not in going:
+            broken = list(policy_judge.judge_algorithm(policy, row["usage"], row["algorithm"]))
+            if not _is_on_token(row["key"]):
+                facts = {"owner": row["owner"], "group": row["group"], "encrypted": row["encrypted"]}
+                broken += policy_judge.judge_file(policy, row["usage"], mode=_read_mode(row["mode"]), **facts)
+                if item["mode"] is None:  # see kept_modes
+                    broken = [violation for violation in broken if not violation.rule.endswith(".maximum_mode")]
+            violations += [(row["key"], violation) for violation in broken]
+    return violations
+
+
+# --- csr ---------------------------------------------------------------------------------------------------------
+
+
+def check_requests(option: object, items: Sequence[dict], facts: Sequence[dict]) -> list[str]:
+    """Return warnings for CSRs, or raise PolicyRefused; ``facts`` are the items themselves, or the host's rows."""
+    policy = policy_loading.load_policy(option)
+    violations: PlacedViolations = []
+    for item, known in zip(items, facts):
+        usage, purposes = known["usage"], known.get("extended_key_usage")
+        broken = list(policy_judge.judge_algorithm(policy, usage, known.get("algorithm")))
+        if usage:
+            broken += policy_judge.judge_certificate(
+                policy, usage, key_usage=known.get("key_usage"), extended_key_usage=purposes
+            )
+            if not item["require_receipt"]:
+                text = "require_receipt: false would have a key certified without its archive"
+                remedy = "leave the option out, and archive the key first"
+                broken += [
+                    replace(violation, text=text, remedy=remedy)
+                    for violation in policy_judge.judge_archive(policy, usage, False)
+                ]
+        violations += [(item["key"], violation) for violation in broken]
+    return refuse_violations(violations)
+
+
+# --- key_archive -------------------------------------------------------------------------------------------------
+
+
+def check_groups(
+    option: object,
+    recovery_groups: Sequence[dict],
+    named: Iterable[str | None],
+    groups: Iterable,
+    without_layer: Sequence[str] = (),
+) -> list[str]:
+    """Return warnings for the recovery groups of keys with these usages, or raise PolicyRefused.
+
+    Args:
+        named: the usages, None where none is known.
+        groups: with ``name``, ``threshold`` and ``agents``.
+        without_layer: why this controller adds no post-quantum layer, where it does not.
+    """
+    policy = policy_loading.load_policy(option)
+    sizes = [(group.name, group.threshold, len(group.agents)) for group in groups]
+    without = [
+        (
+            group["name"],
+            group["threshold"],
+            sum(not agent.get("post_quantum_certificate") for agent in group["agents"]),
+        )
+        for group in recovery_groups
+    ]
+    return refuse_violations(
+        ("recovery_groups", broken)
+        for usage in sorted({usage for usage in named if usage})
+        for broken in (
+            *policy_judge.judge_recovery_groups(policy, usage, sizes),
+            *policy_judge.judge_layers(policy, usage, without, without_layer),
+        )
+    )
+
+
+def make_archive_check(option: object) -> Callable[[str | None], dict | None]:
+    """Make a function that returns the refusal for keys of a usage that the policy forbids to archive, or None."""
+    policy = policy_loading.load_policy(option)
+
+    def refusal(usage: str | None) -> dict | None:
+        broken = (
+            [violation for violation in policy_judge.judge_archive(policy, usage, True) if violation.enforced]
+            if usage
+            else []
+        )
+        return {"class": "PolicyRefused", "message": broken[0].message()} if broken else None
+
+    return refusal
+
+
+# --- all ---------------------------------------------------------------------------------------------------------
+
+
+def _is_on_token(key: str) -> bool:
+    return key.lower().startswith("pkcs11:")
+
+
+def _read_mode(text: str | None) -> int | None:
+    """The mode's number; None for a text that the host will reject."""
+    try:
+        return None if text is None else int(text, 8)
+    except ValueError:
+        return None
+
+
+def _names(item: dict) -> dict:
+    """Owner and group, where the task gives names; only the host knows the names of numbers."""
+    return {name: item[name] for name in ("owner", "group") if item[name] is not None and not item[name].isdecimal()}

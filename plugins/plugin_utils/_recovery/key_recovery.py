@@ -1,0 +1,152 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_recovery: carries sealed keys and approvals from the vault to the owner's host.
+
+It verifies nothing that the host must be able to rely on: the host verifies what it gets itself, because this
+controller and its vault may lie.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import posixpath
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, QuorumNotReached
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    approving_agents,
+    layered_approvals,
+    stored_requests,
+    vault_contents,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+
+
+def run(task: ControllerTask) -> dict:
+    """Give recovered keys back to the owner's host."""
+    request_id = check_id(task.params["request_id"], "request_id")
+    items = _make_items(task, request_id)
+    key_ids = [check_id(item["key_id"], "key_id") for item in items]
+    task, unread = take_approval_files(task, request_id)
+    with task.log.refusals_recorded("recover", key_ids), naming_damaged(unread):
+        head = event_log.read_head(task.vault)
+        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
+        keys = remove_layers(task, known.keys)
+        relay = {"head": {"number": head.number, "digest": head.digest}, "keys": keys}
+        reply = task.call("recover", relay, keys=items)
+        back = [] if task.check_mode else _list_event_keys(reply.results, reply.relay["unclosed"], known)
+    if back:
+        task.log.write("recover", "success", back, f"request {request_id}")
+        # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
+        task.call("close", keys=items)
+    result = add_warnings(reply.raw, [*known.problems, *unread, *known_heads.list_warnings(task.vault)])
+    with naming_damaged(unread):
+        _require_all_back(task, reply.results, result)
+    return result
+
+
+def take_approval_files(task: ControllerTask, request_id: str) -> tuple[ControllerTask, list[str]]:
+    """Put the approvals that agents sent as files into the vault; a sentence for each file that is none.
+
+    The task that is returned has a vault with them, in check mode, too.
+    """
+    folder = task.params["agent_files"]
+    if not folder:
+        return task, []
+    # Not at the top: most agents reach the vault.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import request_files
+
+    files, problems = request_files.read_folder(task.vault, request_id, folder)
+    predicted: dict[str, bytes] = {}
+    for name, approvals in files.items():
+        new = request_files.find_new(task.vault, request_id, approvals)
+        if task.check_mode:
+            predicted.update(request_files.predict(task.vault, request_id, new))
+        elif new:
+            # The event comes first, as for an agent who writes into the vault.
+            keys = [(key_id, f"agent {agent_id}") for key_id, agent_id in new]
+            task.log.write("approve", "success", keys, f"request {request_id}, by the file {name}")
+            for (key_id, agent_id), envelopes in new.items():
+                for envelope in envelopes:
+                    vault_contents.create_approval(task.vault, request_id, key_id, agent_id, envelope)
+    return replace(task, vault=PredictedVault(task.vault, predicted)) if predicted else task, problems
+
+
+def remove_layers(task: ControllerTask, keys: dict[str, dict]) -> dict[str, dict]:
+    """Remove the post-quantum layer of approvals with the key that the host has kept (layered_approvals.py)."""
+    if not layered_approvals.has_layers(keys):
+        return keys
+    secret = os.urandom(32)
+    sealed = canonical.decode(task.call("layer_key", {"secret": canonical.encode(secret)}).relay["post_quantum_key"])
+    # Without a key the host has no such request, and says so at the next call.
+    return layered_approvals.take_off(keys, sealed, secret) if sealed else keys
+
+
+@contextlib.contextmanager
+def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
+    """A missing quorum names the unusable approval files first: waiting for their agents would not help."""
+    try:
+        yield
+    except HostFailed as error:
+        if not problems or error.result.get("error_class") != QuorumNotReached.__name__:
+            raise
+        message = f"{len(problems)} approval file(s) are damaged or unreadable: {'; '.join(problems)}. Without them, "
+        raise HostFailed({**error.result, "msg": message + str(error)}) from None
+
+
+def _make_items(task: ControllerTask, request_id: str) -> list[dict]:
+    """The items of ``keys``, and one for each further key of the request when there is a folder for them.
+
+    The request is verified against its ID, so a vault cannot shorten it; the host compares with its own copy, too.
+    """
+    items, into = list(task.params["keys"] or []), task.params["into"]
+    if task.params["keys"] is None and into is None:
+        raise OptionError("keys: is missing; name the keys and their places, or give into with a folder for all")
+    if into is None:
+        return items
+    with task.log.refusals_recorded("recover", []):
+        requested = stored_requests.read_verified(task.vault, request_id).key_ids
+    folder, named = posixpath.normpath(into["folder"]), {item["key_id"] for item in items}
+    common = {**{name: into[name] for name in ("passphrase", "mode", "owner", "group")}, "pin": None}
+    return items + [
+        {
+            **{"key_id": key_id, "key": f"{folder}/{key_id}.key", "certificates_path": f"{folder}/{key_id}.pem"},
+            **{**common, "extractable": False},
+        }
+        for key_id in requested
+        if key_id not in named
+    ]
+
+
+def _list_event_keys(rows: Sequence[dict], unclosed: Sequence, known: VaultContents) -> list[tuple[str, str]]:
+    """The pairs of the event: each key that is back and not yet noted as such, and who opened it.
+
+    Raises:
+        FormatError: the host says what cannot be.
+    """
+    approving_agents.require_among(unclosed, known.keys)
+    opened = [row for row in rows if row.get("key_id") in unclosed and row.get("group")]
+    members = ("key_id", "record", "group", "agents", "agent_ids")
+    claims = [{name: row[name] for name in members if name in row} for row in opened]
+    agents = dict(approving_agents.list_event_keys(claims, known))
+    return [(key_id, agents.get(key_id, "back since an earlier run")) for key_id in dict.fromkeys(unclosed)]
+
+
+def _require_all_back(task: ControllerTask, rows: Sequence[dict], result: dict) -> None:
+    """Fail the task when a key did not open; the others are back by now, and the result has all of them."""
+    refused = [row for row in rows if row.get("refusal")]
+    if refused:
+        reasons = "; ".join(str(row["refusal"]["message"]) for row in refused)
+        message = f"{len(refused)} of {len(rows)} keys did not come back, the others did: {reasons}"
+        with task.log.refusals_recorded("recover", [row["key_id"] for row in refused]):
+            raise HostFailed({**result, "failed": True, "msg": message, "error_class": refused[0]["refusal"]["class"]})

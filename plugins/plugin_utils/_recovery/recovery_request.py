@@ -1,0 +1,162 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of recovery_request: who asks for which keys, and the request in the vault.
+
+Read: the records and freezes of the keys. Without ``keys`` these are all keys that the vault has of the owner. Decide:
+which of them can be asked for. Write: the host makes and signs the request; then the event, the request, and the files
+for agents who reach no vault.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FrozenRefused,
+    ObjectNotFound,
+    OptionError,
+    RecordMismatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, layered_approvals
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import (
+    describe_problems,
+    explain_freeze,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    destroyed_archives,
+    freezes,
+    key_history,
+    records,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, owners_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Keys without a sound record that are named when an owner's history is asked for.
+_MOST_UNKNOWN = 20
+
+
+@dataclass(frozen=True)
+class ArchivedKeys:
+    """What the vault has about keys that somebody asks for.
+
+    Attributes:
+        revisions: by key ID.
+        frozen: by key ID, why a key may not be given back.
+    """
+
+    revisions: Walked = field(repr=False)
+    frozen: Mapping[str, str]
+
+
+def run(task: ControllerTask) -> dict:
+    """Make a recovery request on the owner's host and put it into the vault."""
+    items, known = task.params["keys"], None
+    warnings: list[str] = []
+    if items is None:
+        with task.log.refusals_recorded("request", []):
+            history = key_history.read(task.vault, task.params["key_owner"])
+            known = _read(task.vault, history.revisions, history.revisions)
+            key_ids, warnings = choose_keys(
+                task.params["key_owner"], history, known.frozen, _find_destroyed(task.vault, history.revisions)
+            )
+        items = [{"key_id": key_id, "key": None, "pin": None} for key_id in key_ids]
+    key_ids = [check_id(item["key_id"], "key_id") for item in items]
+    if not key_ids:
+        raise OptionError("keys: there is nothing to ask for; the vault has no archive of what was named")
+    with task.log.refusals_recorded("request", key_ids):
+        known = known or _read(task.vault, key_ids, records.walk(task.vault, key_ids))
+        records.require_known(
+            task.vault, {key_id: known.revisions[key_id] for key_id in key_ids if key_id not in known.frozen}, "keys"
+        )
+        require_archived(key_ids, task.params["key_owner"], known)
+        destroyed_archives.refuse(_find_destroyed(task.vault, key_ids))
+        layer_key, without_layer = layered_approvals.make_key(task.vault, known.revisions)
+        reply = task.call("request", {"host": task.host, "post_quantum_key": layer_key}, keys=items)
+    warnings += known_heads.list_warnings(task.vault)
+    problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
+    result = {**reply.raw, "warnings": [*(reply.raw.get("warnings") or []), *without_layer, *warnings, *problems]}
+    return result if task.check_mode or not reply.relay else _write(task, key_ids, reply.relay["envelope"], result)
+
+
+def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
+    """With those whose destruction is unfinished, or was undone by a restored backup."""
+    marked = destroyed_archives.find_marked(vault, key_ids)
+    return destroyed_archives.find(vault, marked).union(decisions.find_condemned(vault, marked))
+
+
+def _read(vault: Vault, key_ids: Iterable[str], revisions: Walked) -> ArchivedKeys:
+    frozen = freezes.find_frozen(vault, key_ids, revisions)
+    reasons = {key_id: explain_freeze(freeze) for key_id, freeze in frozen.items()}
+    return ArchivedKeys(revisions, {key_id: reason for key_id, reason in reasons.items() if reason})
+
+
+def choose_keys(
+    key_owner: str, history: KeyHistory, frozen: Mapping[str, str], destroyed: Collection[str] = ()
+) -> tuple[list[str], list[str]]:
+    """The keys of an owner that can be asked for, and a sentence for each that is left out or may be the owner's.
+
+    Raises:
+        ObjectNotFound: there is none.
+        FrozenRefused: all are frozen, or were destroyed.
+    """
+    if not history.revisions:
+        raise ObjectNotFound(history.explain_unknown(key_owner))
+    left_out = [f"key {key_id} is frozen and was not asked for: {frozen[key_id]}" for key_id in sorted(frozen)]
+    left_out += [f"key {key_id} was destroyed by a decision of its agents" for key_id in sorted(destroyed)]
+    named, more = history.unknown[:_MOST_UNKNOWN], len(history.unknown) - _MOST_UNKNOWN
+    left_out += [f"key {key_id} has no sound record, and nobody knows whose it is" for key_id in named]
+    if more > 0:
+        left_out.append(f"{more} more have none either: see key_archive_info")
+    chosen = [key_id for key_id in history.revisions if key_id not in frozen and key_id not in destroyed]
+    if not chosen:
+        raise FrozenRefused("; ".join(left_out))
+    return chosen, left_out
+
+
+def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys) -> None:
+    """Raise unless each key has a record of this owner, and none is frozen.
+
+    Raises:
+        FrozenRefused, ObjectNotFound, RecordMismatch: a key cannot be asked for.
+    """
+    key_ids = list(key_ids)
+    for key_id in key_ids:
+        if key_id in known.frozen:
+            raise FrozenRefused(f"key {key_id} is frozen: {known.frozen[key_id]}. Ask for the others without it")
+    for key_id in key_ids:
+        owners = owners_of(known.revisions[key_id])
+        if not owners:
+            raise ObjectNotFound(f"the vault has no record of key {key_id}: look it up with key_archive_info")
+        if key_owner not in owners:
+            raise RecordMismatch(
+                f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
+                f"{suggest_alike(key_owner, owners)}. Correct keyops_key_owner, or give keyops_former_host if the "
+                "host was renamed"
+            )
+
+
+def _write(task: ControllerTask, key_ids: list[str], envelope: str, result: dict) -> dict:
+    path = paths.request(result["request_id"])
+    # Checked on every run: a kill may have come between the host's half and this one.
+    if not task.vault.exists([path]):
+        # The event comes first: a kill in between leaves one event too many, never a request without its event.
+        detail = f"request {result['request_id']}: {task.params['reason']}"
+        task.log.write("request", "success", [(key_id, "") for key_id in key_ids], detail, new_keys=True)
+        task.vault.create({path: canonical.decode(envelope)})
+        result = {**result, "changed": True}
+    folder = task.params["agent_files"]
+    if not folder:
+        return result
+    # Not at the top: most agents reach the vault.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import request_files
+
+    return {**result, **request_files.write_requests(task.vault, result["request_id"], key_ids, folder)}

@@ -1,0 +1,51 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The report of an audit whose outcome is kept: the page, SARIF and metrics, made from its files by no template."""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+
+_METRICS_MODE = 0o644
+
+
+@pause_collector()
+def run(task: ControllerTask) -> dict:
+    """The result of fleet_report.
+
+    Raises:
+        FileError: a kept file is broken, or a file cannot be written.
+        OptionError: a path is not absolute, or there is no outcome.
+    """
+    params = task.params
+    source = audit_files.require_absolute(params["audit_dir"], "audit_dir")
+    target = audit_files.require_absolute(params["report_dir"] or source, "report_dir")
+    metrics_file = audit_files.require_absolute(params["metrics_file"] or f"{target}/keyops_audit.prom", "metrics_file")
+    outcome = audit_files.read_outcome(source)
+    if outcome is None:
+        if task.check_mode:  # An audit in check mode keeps nothing.
+            return {"changed": False, "files": []}
+        raise OptionError(f"audit_dir: there is no {source}/{audit_files.OUTCOME}; run the role audit first")
+    history = audit_files.read_history(source)
+    wanted = [
+        audit_files.make_text_file(f"{target}/report.html", render_page(outcome, history, params["title"])),
+        audit_files.make_json_file(f"{target}/audit.sarif", build_sarif(outcome, iter)),
+        audit_files.make_text_file(metrics_file, render_metrics(outcome), _METRICS_MODE),
+    ]
+    if os.path.realpath(target) != os.path.realpath(source):
+        wanted.append(audit_files.make_json_file(f"{target}/{audit_files.OUTCOME}", outcome))
+    changed = audit_files.list_differing(wanted)
+    if changed and not task.check_mode:
+        audit_files.make_folder(target)
+        audit_files.write_files(changed)
+    return {"changed": bool(changed), "files": [file.path for file in wanted]}

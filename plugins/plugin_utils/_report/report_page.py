@@ -1,0 +1,111 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The audit as one page: an HTML file with everything in it, which works offline and opens no connection.
+
+Subjects, paths and reasons are other people's texts. Three things keep them from being more than text: the template
+escapes every value (autoescape), no value stands inside a script or style, and the page's own policy
+(Content-Security-Policy) runs one script, named by its digest, and loads nothing.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import (
+    WIDTH,
+    draw_charts,
+    explain_missing_charts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import screen
+
+try:
+    import jinja2
+    import markupsafe
+except ImportError as error:
+    note_missing_library(error)
+
+_FOLDER = Path(__file__).parent
+#: Rows of one table; more would slow down a browser. The page gives their number; audit.json has them all.
+_MOST_ROWS = 5_000
+#: Hosts with their own section, and rows in each.
+_MOST_HOSTS, _MOST_HOST_ROWS = 300, 50
+
+
+def render_page(audit: Mapping, history: Sequence[Mapping], title: str) -> str:
+    """The page's HTML.
+
+    Args:
+        audit: the outcome (audit.json).
+        history: time and summary of past audits, the oldest first.
+    """
+    script = (_FOLDER / "report_page.js").read_text("utf-8")
+    digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
+    charts = draw_charts(audit, history)
+    return _load_template().render(
+        audit=audit,
+        title=title,
+        status=screen.list_sections(audit["status"]) if audit.get("status") else [],
+        charts=charts,
+        chart_width=WIDTH,
+        missing=explain_missing_charts(charts, audit),
+        severities=[*reversed(SEVERITIES)],
+        findings=audit["findings"][:_MOST_ROWS],
+        keys=audit["keys"][:_MOST_ROWS],
+        most=_MOST_ROWS,
+        most_host_rows=_MOST_HOST_ROWS,
+        hosts=_list_hosts(audit),
+        script=_mark_safe(script),
+        style=_mark_safe((_FOLDER / "report_page.css").read_text("utf-8")),
+        digest=digest,
+    )
+
+
+def _list_hosts(audit: Mapping) -> list[dict]:
+    """What each host's section shows."""
+    keys: dict[str, list] = {}
+    findings: dict[str, list] = {}
+    for row in audit["keys"]:
+        keys.setdefault(row["host"], []).append(row)
+    for row in audit["findings"]:
+        findings.setdefault(row["host"], []).append(row)
+    sections = []
+    for number, host in enumerate(audit["hosts"][:_MOST_HOSTS]):
+        own = findings.get(host["host"], [])
+        counts = Counter(row["severity"] for row in own if not row["accepted"])
+        rows = keys.get(host["host"], [])
+        sections.append({**host, "number": number, "rows": rows, "findings": own, "counts": counts})
+    return sections
+
+
+@cache
+def _load_template() -> jinja2.Template:
+    class Environment(jinja2.Environment):
+        """Jinja looks for an attribute first. The rows are dictionaries, so that took a third of the page's time."""
+
+        def getattr(self, obj: Any, attribute: str) -> Any:
+            return obj[attribute] if isinstance(obj, dict) and attribute in obj else super().getattr(obj, attribute)
+
+    environment = Environment(
+        loader=jinja2.FileSystemLoader(_FOLDER),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    environment.filters["words"] = lambda text: str(text).replace("_", " ")
+    return environment.get_template("report_page.html.j2")
+
+
+def _mark_safe(text: str) -> object:
+    """Mark our own style or script as safe. Never call this with anything else."""
+    return markupsafe.Markup(text)  # noqa: S704  # a file of this folder, never a value

@@ -1,0 +1,176 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Would this key come back today? ``assess`` is the only answer; it reads nothing and has no clock.
+
+A key is recoverable when one revision is not frozen, its sealed key is in the vault, and ``threshold`` agents of one of
+its groups can approve. An agent can approve when their share is in the vault, today's inventory lists the same
+encryption and signing keys, they are not reported lost, and their last proof did not fail. Names are never compared.
+
+These are the conditions of a real recovery (_statements/quorum.py), which accepts superseded revisions and expired
+certificates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Frozen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow.deposits import Deposit
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
+
+#: Why a key is not recoverable.
+DESTROYED, CONDEMNED, FROZEN, DAMAGED, NO_QUORUM = "destroyed", "condemned", "frozen", "damaged", "no_quorum"
+#: Why a recoverable key is at risk.
+NO_MARGIN, UNPROVEN = "no_margin", "unproven"
+#: A key in a deposit: with its newest revision; with an older one; not decryptable by today's agents; not there.
+CURRENT, OUTDATED, UNUSABLE, ABSENT = "current", "outdated", "unusable", "absent"
+
+
+@dataclass(frozen=True, slots=True)
+class ArchivedKey:
+    """What the vault has about one key.
+
+    Attributes:
+        revisions: the valid ones, oldest first; empty if there is none.
+        missing: paths of sealed keys and shares that these name, and that are absent or damaged.
+        holds: reasons of the holds that are in force.
+        condemned_by: the decision by which its destruction has begun, if that is not finished.
+        new_host: the host that has it now, if that of its records was renamed.
+    """
+
+    key_id: str
+    revisions: tuple[Record, ...]
+    missing: frozenset[str] = frozenset()
+    freeze: Frozen | None = None
+    holds: tuple[str, ...] = ()
+    is_destroyed: bool = False
+    condemned_by: str | None = None
+    new_host: str | None = None
+
+    def is_without_host(self, hosts: Collection[str]) -> bool:
+        """Whether it is still archived, and from none of these hosts."""
+        if self.is_destroyed or self.new_host or not self.revisions:
+            return False
+        return all(item.host not in hosts for item in self.revisions)
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """One way to recover a key: one group of one revision.
+
+    Attributes:
+        holders: today's agents who can approve.
+        proven: those of them with a current proof.
+        former: names of agents who are no longer in the inventory, and whose shares are in the vault.
+        stored: number of the group's shares in the vault.
+    """
+
+    revision: Record = field(repr=False)
+    group: RecordedGroup = field(repr=False)
+    holders: tuple[Agent, ...]
+    proven: tuple[Agent, ...]
+    former: tuple[str, ...]
+    stored: int
+
+    @property
+    def margin(self) -> int:
+        """How many more agents can be lost; negative if there is no quorum."""
+        return len(self.holders) - self.group.threshold
+
+    @property
+    def risks(self) -> tuple[str, ...]:
+        """NO_MARGIN and UNPROVEN, where they apply."""
+        unproven = (UNPROVEN,) if len(self.proven) < self.group.threshold else ()
+        return unproven if self.margin > 0 else (NO_MARGIN, *unproven)
+
+
+@dataclass(frozen=True, slots=True)
+class Recoverability:
+    """The answer for one key.
+
+    Attributes:
+        obstacle: why it is not recoverable, or None.
+        routes: those that no freeze blocks, the best first.
+        former_quorum: names of former agents who can decrypt it without any of today's.
+        deposits: by escrow group, its state in the last deposit for which that group has sent a receipt.
+    """
+
+    key: ArchivedKey
+    obstacle: str | None
+    routes: tuple[Route, ...]
+    former_quorum: tuple[str, ...]
+    deposits: Mapping[str, str]
+
+    @property
+    def is_recoverable(self) -> bool:
+        """Whether today's agents can recover it."""
+        return self.obstacle is None
+
+    @property
+    def risks(self) -> tuple[str, ...]:
+        """Why a recoverable key is at risk."""
+        return () if self.obstacle else self.routes[0].risks
+
+
+def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -> Recoverability:
+    """Evaluate one key against today's agents."""
+    if key.is_destroyed or key.condemned_by:
+        return Recoverability(key, DESTROYED if key.is_destroyed else CONDEMNED, (), (), {})
+    routes = list(_list_routes(key, roster))
+    usable = [route for route in routes if key.freeze is None or route.revision.number in key.freeze.lifted_for]
+    if len(usable) > 1:
+        usable.sort(key=_rank, reverse=True)
+    # A freeze does not stop people who have a copy of the vault.
+    former = {name for route in routes if len(route.former) >= route.group.threshold for name in route.former}
+    states = {
+        deposit.group: _compare_deposit(deposit, own, roster)
+        for deposit in deposits
+        if (own := [route for route in routes if route.group.name == deposit.group])
+    }
+    return Recoverability(key, _find_obstacle(key, routes, usable), tuple(usable), tuple(sorted(former)), states)
+
+
+def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
+    for revision in key.revisions:
+        if paths.sealed_key(revision.sealed_key) in key.missing:
+            continue
+        for group in revision.groups:
+            stored = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) not in key.missing]
+            # By signing key: one person has one vote.
+            able = {found.signer_id: found for agent in stored if (found := roster.find(agent)) and found.can_approve}
+            proven = tuple(agent for agent in able.values() if agent.is_proven)
+            former = tuple(agent.name for agent in stored if agent.agent_id not in roster.agent_ids)
+            yield Route(revision, group, tuple(able.values()), proven, former, len(stored))
+
+
+def _rank(route: Route) -> tuple[int, ...]:
+    is_whole = route.stored >= route.group.threshold
+    return route.margin >= 0, is_whole, -len(route.risks), route.margin, route.revision.number
+
+
+def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[Route]) -> str | None:
+    if usable and usable[0].margin >= 0:
+        return None
+    if all(route.stored < route.group.threshold for route in routes):
+        return DAMAGED
+    return FROZEN if key.freeze else NO_QUORUM
+
+
+def _compare_deposit(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
+    """The state of a key in a deposit; ``routes`` are those of the escrow group, oldest first."""
+    last = deposit.find_last_revision([route.revision for route in routes])
+    deposited = [route for route in routes if route.revision.number <= last]
+    if not deposited:
+        return ABSENT
+    for route in deposited:
+        # The deposit has its own copies of the shares, and only the agency's agents use it.
+        agents = (roster.find(agent) for agent in route.group.agents)
+        able = {agent.signer_id for agent in agents if agent and agent.can_approve and deposit.group in agent.groups}
+        if len(able) >= route.group.threshold:
+            return CURRENT if len(deposited) == len(routes) else OUTDATED
+    return UNUSABLE

@@ -1,0 +1,102 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An assessment in words: what is wrong, and who must do what next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
+    ArchivedKey,
+    Recoverability,
+    Route,
+)
+
+_REARCHIVE = "For keys that are still on their hosts, run the playbook archive."
+_DEPOSIT_STATES = {
+    assessment.UNUSABLE: "that today's escrow agents cannot decrypt",
+    assessment.OUTDATED: "changed since",
+    assessment.ABSENT: "archived since",
+}
+
+
+class Cause(NamedTuple):
+    """Why a key is not recoverable, and the next step; ``leaving`` are the former agents whose handover would do."""
+
+    text: str
+    remedy: str
+    leaving: tuple[str, ...] = ()
+
+
+def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
+    """Of a key that is not recoverable. Keys with the same problem get the same words."""
+    if found.obstacle == assessment.DESTROYED:
+        return Cause("destroyed by a decision of its agents", "")
+    if found.obstacle == assessment.CONDEMNED:
+        remedy = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={found.key.condemned_by}."
+        return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
+    if found.obstacle == assessment.DAMAGED:
+        what = "the sealed key or too many shares are missing or damaged" if found.key.revisions else "no valid record"
+        return Cause(what, f"Restore the vault from a backup. {_REARCHIVE}")
+    if found.key.freeze:
+        remedy = "If the evidence is wrong, the agents run the playbook lift. Otherwise destroy the archive (decide)."
+        return Cause(f"frozen: {found.key.freeze.reason}", remedy)
+    route = found.routes[0]
+    absent: dict[str, list[str]] = {}
+    for agent in route.group.agents:
+        if reason := _explain_absence(agent, found.key, roster):
+            absent.setdefault(reason, []).append(agent.name)
+    text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
+    reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in absent.items())
+    if route.margin + len(route.former) >= 0:
+        return Cause(f"{text} ({reasons})", f"{explain_handover(route.former)} {_REARCHIVE}", route.former)
+    remedy = "Have the missing agents restore their keys and run the playbook prove. If they cannot, enrol new agents."
+    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE}")
+
+
+def _explain_absence(recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
+    agent = roster.find(recorded)
+    if agent is None:
+        is_renewed = any(other.name == recorded.name for other in roster.agents)
+        return "in the inventory with other keys" if is_renewed else "not in the inventory"
+    if not agent.can_approve:
+        return "lost" if agent.is_lost else "failed proof"
+    return "share missing" if paths.share(recorded.agent_id, recorded.share) in key.missing else ""
+
+
+def explain_handover(former: Iterable[str]) -> str:
+    """The steps that move the shares of former agents to today's."""
+    return (
+        f"Have {', '.join(former)} run the playbook hand_over with their old keys, and each successor take_over; then "
+        "run complete_handover (docs/agents.md)."
+    )
+
+
+def explain_risk(route: Route, risk: str) -> str:
+    """Why a key with this best route is at risk."""
+    group = route.group
+    if risk == assessment.NO_MARGIN:
+        return f"group {group.name} cannot lose any of {', '.join(agent.name for agent in route.holders)}"
+    return f"group {group.name} needs {group.threshold} agents, and has current proofs of {len(route.proven)}"
+
+
+def explain_deposit(states: Mapping[str, int]) -> str:
+    """What a deposit lacks, from the number of keys in each state; empty if it is current."""
+    return ", ".join(f"{count_keys(states[name])} {text}" for name, text in _DEPOSIT_STATES.items() if states.get(name))
+
+
+def count_keys(number: int) -> str:
+    """``1 key``, ``2 keys``."""
+    return f"{number} key{'' if number == 1 else 's'}"
+
+
+def name_key(key: ArchivedKey) -> str:
+    """Host and location, as its newest revision has them."""
+    return f"{key.new_host or key.revisions[-1].host}:{key.revisions[-1].place}" if key.revisions else key.key_id[:16]

@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What to do about a status, the most urgent first. A step is a sentence and, where there is one, a command."""
+
+from __future__ import annotations
+
+import datetime
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+
+#: How long before an agent's certificate expires its renewal is due.
+_RENEWAL = datetime.timedelta(days=30)
+#: Playbooks that run on an agent's machine, which has no inventory.
+_ON_AGENT = ("approve", "approve_decision", "enrol", "hand_over", "prove", "replace_agent")
+_AGENT_FILE = "@AGENT-approve.yml"
+
+#: A sentence, then the playbook and its extra variables, if there is a command.
+_Step = tuple[str, ...]
+
+
+def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> list[dict]:
+    """``text`` and ``command`` of each step. Words in capitals in a command are for the user to replace."""
+    if status["stale"]:  # any other advice would rest on what may be missing
+        return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
+    steps = [*_for_keys(survey), *_for_approvals(status), *_for_agents(status), *_for_deposits(status)]
+    if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
+        steps.append(("Test a whole recovery with the real agents.", "drill", "keyops_host=HOST"))
+    return [
+        {"text": text, "command": _write_command(inventory, *call) if call else None}
+        for text, *call in dict.fromkeys(steps)
+    ]
+
+
+def _write_command(inventory: Sequence[str], playbook: str, *variables: str) -> str:
+    sources = [] if playbook in _ON_AGENT else [part for source in inventory for part in ("-i", source)]
+    extra = [part for variable in variables for part in ("-e", variable)]
+    return shlex.join(["ansible-playbook", *sources, f"keyops.lifecycle.{playbook}", *extra])
+
+
+def _for_keys(survey: Survey) -> Iterator[_Step]:
+    hand_over = ("hand_over", _AGENT_FILE, "keyops_successor_file=FILE")
+    former: set[str] = set()
+    named: set[str] = set()
+    for found in survey.keys.values():
+        if found.is_recoverable:
+            former.update(found.routes[0].former)
+        elif not found.key.is_destroyed:
+            cause = explanations.explain_obstacle(found, survey.roster)
+            named.update(cause.leaving)
+            yield (cause.remedy, *(hand_over if cause.leaving else ()))
+    if former - named:
+        yield explanations.explain_handover(sorted(former - named)), *hand_over
+
+
+def _for_approvals(status: Mapping) -> Iterator[_Step]:
+    for row in (row for row in status["requests"] if row["possible"]):
+        request, host = f"keyops_request_id={row['id']}", f"keyops_host={row['host']}"
+        if row["needed"]:
+            yield _ask(row, "request"), "approve", _AGENT_FILE, "keyops_request_id=ID", "keyops_expected_owner=OWNER"
+        elif row["drill"]:
+            yield "Complete the drill.", "drill", host
+        else:
+            yield f"Complete request {row['id'][:8]} (for data, run recover_data again).", "recover", host, request
+    for row in (row for row in status["decisions"] if row["possible"]):
+        decision = f"keyops_decision_id={row['id']}"
+        if row["needed"]:
+            yield _ask(row, "decision"), "approve_decision", _AGENT_FILE, "keyops_decision_id=ID"
+        else:
+            yield f"Carry out decision {row['id'][:8]}.", "decide", f"keyops_purpose={row['purpose']}", decision
+
+
+def _ask(row: Mapping, what: str) -> str:
+    """Agents must get the ID from the requester: anybody with a credential can put a request into the vault."""
+    agents = f"{row['needed']} of {', '.join(row['awaited'])}"
+    return f"Have {agents} review {what} {row['id'][:8]}, with the ID that the requester gives them."
+
+
+def _for_agents(status: Mapping) -> Iterator[_Step]:
+    agents, soon = status["agents"], times.write_time(times.parse(status["time"]) + _RENEWAL)
+    if status["counts"]["recoverable"] and (
+        lost := [row["name"] for row in agents if row["state"] in ("lost", "failed")]
+    ):
+        text = f"Unless their keys can be restored, have the other agents replace {', '.join(lost)} (docs/agents.md)."
+        people = ("keyops_lost_agent=NAME", "keyops_recipient=NAME", "keyops_successor_file=FILE")
+        yield text, "replace_agent", _AGENT_FILE, *people
+    if due := [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]:
+        yield f"Have {', '.join(due)} prove that their keys work.", "prove", _AGENT_FILE
+    if expiring := [row["name"] for row in agents if row["expires"] <= soon and row["state"] != "lost"]:
+        text = (
+            f"Have {', '.join(expiring)} move their certificates (not keys) away, enrol again, and send you agent.yml."
+        )
+        yield text, "enrol", "keyops_agent=AGENT"
+
+
+def _for_deposits(status: Mapping) -> Iterator[_Step]:
+    for row in status["deposits"]:
+        if row["awaiting_receipt"]:
+            files = ("keyops_deposit_receipt=FILE", "keyops_deposit_receipt_certificate=FILE")
+            yield f"Have {row['group']} verify the new deposit, and store their receipt.", "deposit", *files
+        elif explanations.explain_deposit(row["counts"]):
+            files = ("keyops_deposit_file=FILE", "keyops_deposit_key=FILE")
+            text = f"Complete any handover in {row['group']}, then write a new deposit."
+            yield text, "deposit", f"keyops_deposit_group={shlex.quote(row['group'])}", *files

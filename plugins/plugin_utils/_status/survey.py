@@ -1,0 +1,137 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Reads what ``assess`` needs from a vault, in bulk, and assesses every key. It writes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import islice
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    destroyed_archives,
+    freezes,
+    places,
+    records,
+    stored_shares,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
+    ArchivedKey,
+    Recoverability,
+    assess,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Keys that are read at once.
+_KEYS = 500
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The recoverability of a whole vault.
+
+    Attributes:
+        keys: by key ID.
+        deposits: the last one for which each of today's groups has sent a receipt.
+        invalid: objects among the records that are not valid revisions; hidden: those that no reader reaches.
+    """
+
+    keys: Mapping[str, Recoverability] = field(default_factory=dict)
+    roster: Roster = field(default_factory=Roster)
+    deposits: Sequence[deposits.Deposit] = ()
+    invalid: Sequence[records.RecordProblem] = ()
+    hidden: Sequence[records.RecordProblem] = ()
+
+
+@pause_collector()
+def read_survey(vault: Vault, recovery_groups: Sequence[Mapping], hosts: Collection[str] = ()) -> Survey:
+    """Assess every archived key against the option ``recovery_groups``.
+
+    Args:
+        hosts: those of the inventory, to recognize renamed ones.
+
+    Raises:
+        RecoveryGroupError: as ``read_roster``.
+    """
+    reader = _Reader(vault)
+    keys = list(reader.read_all())
+    if hosts and any(key.is_without_host(hosts) for key in keys):
+        noted = places.find_everywhere(vault, hosts)
+        moved = {key_id: host for host in sorted(hosts) for key_id in noted.get(host, {}).values()}
+        keys = [replace(key, new_host=moved.get(key.key_id)) if key.is_without_host(hosts) else key for key in keys]
+    roster = read_roster(vault, recovery_groups, (key.revisions for key in keys if not key.is_destroyed))
+    received = deposits.read_received(vault, roster.group_names)
+    assessed = {key.key_id: assess(key, roster, received) for key in keys}
+    return Survey(assessed, roster, received, reader.invalid, reader.hidden)
+
+
+class _Reader:
+    """One pass over the records."""
+
+    def __init__(self, vault: Vault) -> None:
+        self._vault = vault
+        self._frozen, self._held, self._marked = map(self._list_keys, ("freezes/", "holds/", "destroyed/"))
+        self.invalid: list[records.RecordProblem] = []
+        self.hidden: list[records.RecordProblem] = []
+
+    def _list_keys(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
+        """A filter for the few keys that have objects below a prefix: one listing saves a look-up for each key."""
+        try:
+            return frozenset(path.split("/")[1] for path in self._vault.list(prefix)).intersection
+        except VaultForbidden:
+            return frozenset
+
+    def read_all(self) -> Iterator[ArchivedKey]:
+        """Every key that has an object among the records."""
+        listed = records.list_objects(self._vault)
+        while chunk := dict(islice(listed, _KEYS)):
+            yield from self._read(chunk)
+
+    def _read(self, chunk: Mapping[str, list[str]]) -> Iterator[ArchivedKey]:
+        walked = records.walk_listed(self._vault, chunk)
+        valid = {key_id: tuple(item for item in walked[key_id] if isinstance(item, Record)) for key_id in chunk}
+        parts = {key_id: frozenset().union(*map(records.parts_of, valid[key_id])) for key_id in chunk}
+        intact = self._find_intact(frozenset().union(*parts.values()))
+        frozen = freezes.find_frozen(self._vault, self._frozen(chunk), walked)
+        held = self._find_held(self._held(chunk))
+        destroyed = destroyed_archives.find(self._vault, self._marked(chunk))
+        condemned = decisions.find_condemned(self._vault, set(self._marked(chunk)) - destroyed)
+        for key_id, names in chunk.items():
+            if len(valid[key_id]) < len(names):
+                self.invalid += [item for item in walked[key_id] if not isinstance(item, Record)]
+                self.hidden += records.find_problems_of_names(names, len(walked[key_id]))
+            yield ArchivedKey(
+                key_id,
+                valid[key_id],
+                missing=parts[key_id] - intact,
+                freeze=frozen.get(key_id),
+                holds=tuple(held.get(key_id, ())),
+                is_destroyed=key_id in destroyed,
+                condemned_by=condemned.get(key_id),
+            )
+
+    def _find_held(self, key_ids: Collection[str]) -> Mapping[str, list[str]]:
+        try:
+            return decisions.find_held(self._vault, key_ids)
+        except VaultForbidden:
+            return {}  # a server whose policies are of an earlier release has no holds
+
+    def _find_intact(self, parts: frozenset[str]) -> frozenset[str]:
+        """Those that exist. In a file, which does not detect damage itself, they must also match their digests.
+
+        A server does not let an auditor read ciphertext. Only its agent can verify a share with a post-quantum layer.
+        """
+        if not self._vault.place.startswith("sqlite "):
+            return stored_shares.find(self._vault, parts)
+        contents = self._vault.read(parts)
+        intact = {path for path, content in contents.items() if path.endswith(canonical.hash_bytes(content))}
+        return stored_shares.find_layered(self._vault, parts.difference(contents)) | intact

@@ -1,0 +1,35 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Reads everything below a prefix, in the order of the paths, in memory that does not grow with the vault."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Paths in one listing.
+_NAMES = 5000
+
+
+def walk_paths(vault: Vault, prefix: str, after: str = "") -> Iterator[str]:
+    """The paths, including those of destroyed objects."""
+    while page := vault.list(prefix, after=after, limit=_NAMES):
+        yield from page
+        after = page[-1]
+
+
+def read_each(vault: Vault, paths: Iterable[str], at_once: int = 8) -> Iterator[tuple[str, bytes]]:
+    """Path and content of those that exist. The default suits handovers, which may have half a megabyte each."""
+    waiting = iter(paths)
+    while page := list(islice(waiting, at_once)):
+        contents = vault.read(page)
+        yield from ((path, contents[path]) for path in page if path in contents)
+
+
+def walk_objects(vault: Vault, prefix: str, at_once: int = 8) -> Iterator[tuple[str, bytes]]:
+    """Both together."""
+    return read_each(vault, walk_paths(vault, prefix), at_once)

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check mode: a vault as it would be with some more objects, which nobody writes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultReadOnly
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+
+
+class PredictedVault(Vault):
+    """Reads ``objects`` as if the vault had them."""
+
+    def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
+        self.place = vault.place
+        self._vault, self._objects = vault, objects
+
+    def close(self) -> None:
+        """The vault is closed by who has opened it."""
+
+    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        raise VaultReadOnly("nothing is created in check mode")
+
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        return self._vault.exists(paths) | (self._objects.keys() & paths)
+
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        predicted = {path: self._objects[path] for path in paths if path in self._objects}
+        return {**predicted, **self._vault.read(paths)}
+
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        predicted = {path for path in self._objects if path.startswith(prefix) and path > after}
+        return sorted(predicted.union(self._vault.list(prefix, after, limit)))[:limit]
+
+    def _destroy(self, paths: Paths) -> None:
+        raise VaultReadOnly("nothing is destroyed in check mode")

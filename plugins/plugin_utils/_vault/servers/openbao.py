@@ -1,0 +1,258 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The central vault of a fleet: a KV version 2 secrets engine of OpenBao or HashiCorp Vault.
+
+- An object is one secret with one version, ``{"content": base64, "writer": ...}``, created with check-and-set 0. What a
+  credential may do is for the server's policies to say (roles/vault), which grant nobody an update or a delete.
+- Under such a policy the server answers a second ``create`` with 403, as it answers what is forbidden; what is there
+  tells the two apart.
+- ``writer`` is a random number of one call of ``create``. It shows whether an object that exists already is ours, so
+  that one happening is never written as two: the first answer may have been lost on its way to us, or to a standby or a
+  load balancer that sent the request again by itself. A writer that may not read what it creates (the archiver of
+  sealed keys, whose names are their digests) is told that the object exists.
+- A destroyed object keeps its metadata, and with it its name.
+- An engine that deletes by itself (``delete_version_after``) is no archive: nothing is written to it.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import json
+import re
+import secrets
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    ArchiveExpires,
+    NotAVault,
+    VaultError,
+    VaultForbidden,
+    VaultReadOnly,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import ends, token_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_listing import Listing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
+
+#: Seconds before each new look for an object that the server says exists.
+_STALE_PAUSES = (0.0, 0.3, 1.0)
+
+
+class OpenBaoVault(Vault):
+    """The KV engine that the options name, as the user that they name."""
+
+    def __init__(self, options: ServerOptions, writable: bool = True) -> None:
+        """Nothing is connected before the first operation.
+
+        Raises:
+            OptionError: when the library hvac is missing.
+        """
+        self._server = Server(options)
+        self._listing = Listing(self._server, self._fetch_names)
+        self._mount = options.mount
+        self._writable = writable
+        self._is_known = False
+
+    def close(self) -> None:
+        self._server.close()
+
+    def require_writable(self) -> None:
+        """As in the contract. It costs nothing more: the first operation then spares itself these requests."""
+        self._refuse_unless_writable("created")
+        self._know_engine()
+
+    def warnings(self) -> Paths:
+        """As in the contract."""
+        return self._server.warnings()
+
+    def remarks(self) -> Paths:
+        """That the secret ID ends soon, when less than a quarter of its time is left."""
+        options = self._server.options
+        if options.auth_method != "approle":
+            return []
+        login = _read_data(self._server.request("get", "auth/token/lookup-self")).get("meta") or {}
+        approle = f"auth/{options.auth_mount}/role/{login.get('role_name')}"
+        asked = {"secret_id": options.login["secret_id"]}
+        return ends.list_remarks(
+            _read_data(self._server.request("post", f"{approle}/secret-id/lookup", asked)), approle
+        )
+
+    def _know_engine(self) -> None:
+        """Find out, once for all hosts, that the engine is of the right kind: what is no vault must not look empty.
+
+        The server answers this to everybody who may do anything with the engine, without a policy of its own.
+        """
+        known = f"{self._server.options.digest} {self._mount} {'writable' if self._writable else ''}"
+        if self._is_known or token_cache.recall(known):
+            self._is_known = True
+            return
+        answer = self._server.request("get", f"sys/internal/ui/mounts/{self._mount}")
+        engine = _read_data(answer)
+        options = engine.get("options")
+        version = options.get("version") if isinstance(options, Mapping) else None
+        if answer.status == 403:
+            raise VaultForbidden(
+                f"vault.mount: this credential may do nothing with an engine at {self._mount!r}, or there is none; use "
+                "the credential of this duty, and check the mount and the namespace (role vault)"
+            )
+        if answer.status != 200 or (engine.get("type"), version) != ("kv", "2"):
+            raise self._explain_refusal(Answer(404, answer.body), "use", "")
+        if self._writable:
+            self._refuse_a_deleting_engine()
+        self._is_known = True
+        token_cache.keep(known, True)
+
+    def _refuse_a_deleting_engine(self) -> None:
+        """Raise ArchiveExpires when the engine gives every object an end.
+
+        A credential that may not ask (403: its policy is of an earlier release) finds out with its first object.
+        """
+        after = str(_read_data(self._server.request("get", f"{self._mount}/config")).get("delete_version_after", "0s"))
+        if re.search("[1-9]", after):
+            raise self._explain_expiry(f"{after} after it is written")
+
+    def _explain_expiry(self, when: str) -> ArchiveExpires:
+        return ArchiveExpires(
+            f"vault.mount: the engine {self._mount!r} deletes what it gets ({when}), so it is no archive; set "
+            "delete_version_after of its configuration to 0s (role vault), and see docs/vault.md for what is in it"
+        )
+
+    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        def create_object(path: str) -> str | None:
+            return path if self._create_new(path, objects[path], writer) else None
+
+        self.require_writable()
+        self._listing.invalidate(objects)
+        writer = secrets.token_hex(16)
+        return frozenset(path for path in self._server.each(create_object, objects) if path)
+
+    def _create_new(self, path: str, content: bytes, writer: str) -> bool:
+        data = {"content": base64.b64encode(content).decode(), "writer": writer}
+        answer = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": data})
+        if answer.status == 200 and "version" in _read_data(answer):
+            if _read_data(answer).get("deletion_time"):
+                raise self._explain_expiry(f"{path[:60]} on {_read_data(answer)['deletion_time']}")
+            return True
+        if answer.status == 403 or (answer.status == 400 and "check-and-set" in answer.errors):
+            return self._was_written_by(writer, path, answer)
+        raise self._explain_refusal(answer, "create", path)
+
+    def _was_written_by(self, writer: str, path: str, refused: Answer) -> bool:
+        """Whether the object that exists already is this writer's.
+
+        Raises:
+            VaultForbidden: when there is none.
+        """
+        for pause in _STALE_PAUSES:
+            time.sleep(pause)
+            answer = self._server.request("get", f"{self._mount}/data/{path}")
+            if answer.status == 200:
+                stored = _read_data(answer).get("data")
+                return isinstance(stored, Mapping) and stored.get("writer") == writer
+            if self._read_metadata(path).status == 200:
+                return False  # destroyed, or this credential may not read it
+            # A leader that has just been replaced and does not know it yet may answer from its past.
+        raise self._explain_refusal(refused, "create", path)
+
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        def look_up(path: str) -> str | None:
+            answer = self._read_metadata(path)
+            if _means_absent(answer):
+                return None
+            versions = _read_data(answer).get("versions")
+            if answer.status != 200 or not isinstance(versions, Mapping):
+                raise self._explain_refusal(answer, "look up", path)
+            version = versions.get("1") or {"destroyed": True}
+            return None if version.get("destroyed") or ends.is_past(version.get("deletion_time")) else path
+
+        self._know_engine()
+        return frozenset(path for path in self._server.each(look_up, paths) if path)
+
+    def _read_metadata(self, path: str) -> Answer:
+        return self._server.request("get", f"{self._mount}/metadata/{path}")
+
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        def read(path: str) -> tuple[str, bytes | None]:
+            answer = self._server.request("get", f"{self._mount}/data/{path}")
+            if _means_absent(answer):
+                return path, None
+            data = _read_data(answer).get("data")
+            if answer.status != 200 or not isinstance(data, Mapping):
+                raise self._explain_refusal(answer, "read", path)
+            return path, _read_content(data)
+
+        self._know_engine()
+        return {path: content for path, content in self._server.each(read, paths) if content is not None}
+
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        self._know_engine()
+        return self._listing.read_page(prefix, after, limit)
+
+    def _fetch_names(self, folder: str, query: Mapping[str, object]) -> Paths:
+        answer = self._server.request("list", f"{self._mount}/metadata/{folder}", query=query)
+        if _means_absent(answer):
+            return []
+        keys = _read_data(answer).get("keys")
+        if answer.status != 200 or not isinstance(keys, list):
+            raise self._explain_refusal(answer, "list", folder)
+        return [str(key) for key in keys]
+
+    def _destroy(self, paths: Paths) -> None:
+        def destroy(path: str) -> None:
+            answer = self._server.request("put", f"{self._mount}/destroy/{path}", {"versions": [1]})
+            if answer.status not in (200, 204):
+                raise self._explain_refusal(answer, "destroy", path)
+
+        self._refuse_unless_writable("destroyed")
+        self._server.each(destroy, sorted(self._exists(paths)))
+
+    def _refuse_unless_writable(self, what: str) -> None:
+        if not self._writable:
+            raise VaultReadOnly(f"nothing is {what} in check mode")
+
+    def _explain_refusal(self, answer: Answer, what: str, path: str) -> VaultError:
+        shown = f"{self._mount}/{path[:60]}"
+        if answer.status == 403:
+            return VaultForbidden(
+                f"the vault's policy does not let this credential {what} {shown}; use the one of this duty, and "
+                "check the mount, the namespace and the policies (role vault)"
+            )
+        if answer.status in (200, 204, 404, 405):
+            return NotAVault(
+                f"vault.mount: there is no key-value engine of version 2 at {self._mount!r} "
+                f"({answer.errors or answer.status}); the role vault makes one, and a standby that was cut off "
+                "from its leader may need a restart to know it"
+            )
+        return VaultError(f"the vault cannot {what} {shown}: {answer.status} {answer.errors}")
+
+
+def _read_data(answer: Answer) -> Mapping[str, Any]:
+    """The member ``data`` of the answer; empty where the answer is not of that shape."""
+    data = answer.body.get("data")
+    return data if isinstance(data, Mapping) else {}
+
+
+def _means_absent(answer: Answer) -> bool:
+    """The server's own word that nothing is there: an empty list of errors, or what is left of a destroyed object.
+
+    The 404 of another program, such as a proxy, says nothing about the vault.
+    """
+    return answer.status == 404 and (answer.body.get("errors") == [] or "data" in answer.body)
+
+
+def _read_content(data: Mapping[str, Any]) -> bytes:
+    """What was created; of what another program has put there, its JSON, so that it stops no reader."""
+    content = data.get("content")
+    try:
+        if isinstance(content, str):
+            return base64.b64decode(content, validate=True)
+    except (ValueError, binascii.Error):
+        pass  # no base64: not ours
+    return json.dumps(data, sort_keys=True).encode()

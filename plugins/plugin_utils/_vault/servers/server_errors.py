@@ -1,0 +1,73 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What goes wrong on the way to a vault server, as errors that name the option and the remedy.
+
+No answer of the server and no credential is ever part of a message; the server's own ``errors`` are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultSealed, VaultUnavailable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
+
+with suppress(ImportError):  # server.py says that hvac, which needs it, is missing
+    import requests
+
+
+@contextmanager
+def named_errors(options: ServerOptions) -> Iterator[None]:
+    """What no retry mends, as our own errors."""
+    try:
+        yield
+    except requests.exceptions.SSLError as error:
+        if "EOF occurred" in str(error) or "UNEXPECTED_EOF" in str(error):
+            raise requests.ConnectionError("the connection was cut") from error
+        remedy = (
+            "check vault.ca_cert, the host name in the server's certificate, and vault.client_cert where it wants one"
+        )
+        if options.verify is True and "CERTIFICATE_VERIFY_FAILED" in str(error):
+            remedy = (
+                "no vault.ca_cert is given: name the file with the certificate of the authority of your servers there"
+            )
+        if "key usage extension" in str(error) or "Key Identifier" in str(error):
+            remedy = "Python 3.13 demands it: have that certificate issued anew with it (docs/production.md, TLS)"
+        raise VaultUnavailable(
+            f"vault.url: the TLS connection to {options.url} fails ({_find_reason(error)}); {remedy}"
+        ) from error
+    except (requests.exceptions.InvalidURL, requests.exceptions.InvalidProxyURL) as error:
+        raise OptionError(f"vault.url: {options.url} (or the proxy in the environment) is no valid address") from error
+    except OSError as error:
+        if isinstance(error, requests.RequestException):
+            raise
+        raise OptionError(f"vault: a certificate or key file cannot be read: {error.strerror or error}") from error
+
+
+def _find_reason(error: Exception) -> str:
+    text = str(error)
+    return (
+        text[text.find("[SSL") :].split("(_ssl.c", maxsplit=1)[0].strip()
+        if "[SSL" in text
+        else "certificate or protocol error"
+    )
+
+
+def explain_unavailable(
+    options: ServerOptions, status: int, errors: str, failure: Exception | None
+) -> VaultUnavailable:
+    tried = f"tried for {options.timeout} s"
+    if "sealed" in errors.lower():
+        return VaultSealed(f"the vault at {options.url} is sealed ({tried}); unseal it and run again")
+    if failure is not None:
+        why = type(failure).__name__
+        return VaultUnavailable(
+            f"vault.url: {options.url} cannot be reached ({why}, {tried}); check address and network"
+        )
+    return VaultUnavailable(
+        f"the vault at {options.url} answers {status} {errors!r} ({tried}); check the cluster's state "
+        "(bao status, vault status), and run again"
+    )

@@ -1,0 +1,232 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Configuring a vault server: each setting is read, compared field by field, and written only when it differs.
+
+- Every path is checked before anything is read. Objects of the archive, tokens, logins, secret IDs and the server's own
+  operation (seal, storage, keys) cannot be reached, whatever the credential may do and whatever vault.mount says.
+- One exception: how long a secret ID is good is what one has. It is made, nobody gets it, and it is ended at once.
+- Only policies and roles are removed: removing a mount removes an archive.
+- What the user calls secret is in no diff, no result and no message.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    DeclarativeOnly,
+    OptionError,
+    VaultError,
+    VaultForbidden,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_readme
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.setting_comparison import (
+    is_same_value,
+    lasts,
+)
+
+_PATH = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.@-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.@-]*)+")
+_ALLOWED = ("sys/policies/acl/", "sys/mounts/", "sys/auth/", "sys/audit/", "auth/")
+#: The server's own first segments: below them, ``config`` belongs to no key-value engine.
+_RESERVED = ("sys", "auth", "identity", "cubbyhole")
+#: What makes, shows or ends credentials instead of configuring something; a name may stand behind it (login/NAME).
+_OPERATION = re.compile(
+    r"auth/token(?!/roles/).*"
+    r"|auth/.+/(?:login|role-id|(?:custom-)?secret-id[^/]*|(?:lookup|renew|revoke|create|accessor)[^/]*)(?:/[^/]+)?"
+)
+_REMOVABLE = re.compile(r"sys/policies/acl/.+|auth/(?:.+/)?role/[^/]+")
+#: What the server shows in a list only, and does not change once it exists.
+_ENABLED = re.compile(r"(sys/(?:mounts|auth|audit))/(.+)(?<!/tune)")
+_SECRET = "(secret)"  # noqa: S105
+_APPROLE = re.compile(r"auth/(?:[^/]+/)+role/[^/]+")
+
+
+@dataclass(frozen=True)
+class Setting:
+    """One item of the option ``settings``, checked."""
+
+    path: str
+    data: Mapping[str, Any] = field(repr=False)
+    secret: frozenset[str]
+    absent: bool
+    any_will_do: bool
+    at_least: bool
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of vault_settings.
+
+    Raises:
+        OptionError: for a path or mount that is out of reach, or a setting that cannot be; nothing was read or written.
+        VaultForbidden: when the credential is no administrator's.
+        DeclarativeOnly: when the server takes audit devices from its configuration only.
+        VaultError: when the server refuses a setting; those before it are made.
+    """
+    server: Server = task.vault
+    if server.options.mount.strip("/").split("/")[0] in _RESERVED:
+        raise OptionError(
+            f"vault.mount: {server.options.mount[:100]!r} belongs to the server itself; name the secrets engine's path"
+        )
+    settings = [_check(item, server.options.mount) for item in task.params["settings"]]
+    approle = task.params["secret_id_of"]
+    if approle and not (_PATH.fullmatch(approle) and _APPROLE.fullmatch(approle)):
+        raise OptionError(f"secret_id_of: {approle[:100]!r} is no AppRole; name one like auth/approle/role/NAME")
+    rows, diff = [], []
+    for setting in settings:
+        existing = _read(server, setting)
+        differing = _list_differing(setting, existing)
+        changed = existing is not None if setting.absent else existing is None or bool(differing)
+        if changed:
+            diff.append(_diff(setting, existing, differing))
+            if not task.check_mode:
+                _write(server, setting, existing is not None)
+        rows.append({"path": setting.path, "changed": changed, "existed": existing is not None, "fields": differing})
+    pages = server_readme.settle(server, task.check_mode) if task.params["readme"] else server_readme.Outcome()
+    seconds = _measure_secret_id(server, approle) if approle and not task.check_mode else None
+    return {
+        **{"changed": bool(diff or pages.diff), "results": rows + pages.rows, "diff": diff + pages.diff},
+        **{"secret_id_seconds": seconds, "warnings": pages.warnings},
+    }
+
+
+def _measure_secret_id(server: Server, approle: str) -> int:
+    """How long a secret ID of this AppRole is good, 0 for ever; found out with one that is ended at once.
+
+    Raises:
+        VaultError: when that is less than the AppRole says; the server cuts it without a word.
+    """
+    wanted = int(_read_asked(server, "get", approle)["secret_id_ttl"])
+    made = _read_asked(server, "post", f"{approle}/secret-id", {})
+    _read_asked(
+        server, "post", f"{approle}/secret-id-accessor/destroy", {"secret_id_accessor": made["secret_id_accessor"]}
+    )
+    seconds = int(made["secret_id_ttl"])
+    if seconds and (seconds < wanted or not wanted):
+        raise VaultError(
+            f"secret_id_of: a secret ID of {approle} is good for {seconds} seconds instead of {wanted or 'ever'}; "
+            "raise max_lease_ttl of the auth method (sys/mounts/auth/.../tune)"
+        )
+    return seconds
+
+
+def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
+    answer = server.request(method, path, data)
+    if answer.status == 403:
+        raise VaultForbidden(f"secret_id_of: this credential may not use {path}; give an administrator's in vault")
+    fields = answer.body.get("data")
+    if answer.status not in (200, 204) or (answer.status == 200 and not isinstance(fields, Mapping)):
+        raise VaultError(f"secret_id_of: the server does not answer {path}: {answer.status} {answer.errors}")
+    return fields if isinstance(fields, Mapping) else {}
+
+
+def _check(item: Mapping[str, Any], mount: str) -> Setting:
+    path, data, secret = item["path"], item["data"], frozenset(item["secret"])
+    if not _PATH.fullmatch(path) or not (path.startswith(_ALLOWED) or path == f"{mount}/config"):
+        raise OptionError(
+            f"settings: {path[:100]!r} is out of reach; a path is below one of {', '.join(_ALLOWED)} or is "
+            f"{mount}/config (vault.mount)"
+        )
+    if _OPERATION.fullmatch(path):
+        raise OptionError(
+            f"settings: {path[:100]!r} is out of reach; it makes, shows or ends tokens or credentials. Use the "
+            "server's own command line"
+        )
+    absent = item["state"] == "absent"
+    if absent and not _REMOVABLE.fullmatch(path):
+        raise OptionError(f"settings: {path} cannot be removed, only policies and roles can; do it by hand")
+    if not absent and not data:
+        raise OptionError(f"settings: {path} needs data")
+    if item["any_will_do"] and not path.startswith("sys/audit/"):
+        raise OptionError(f"settings: any_will_do is for audit devices, not for {path}")
+    if item["at_least"] and not path.endswith("/tune"):
+        raise OptionError(f"settings: at_least is for the limits of a mount (.../tune), not for {path}")
+    unknown = sorted(secret - set(data or {}))
+    if unknown:
+        raise OptionError(f"settings: {path}: secret names {', '.join(unknown)}, which data does not have")
+    return Setting(path, data or {}, secret, absent, item["any_will_do"], item["at_least"])
+
+
+def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
+    """The fields that the server has, or None where it has no such thing."""
+    enabled = _ENABLED.fullmatch(setting.path)
+    answer = server.request("get", enabled.group(1) if enabled else setting.path)
+    # The limits of a mount that is not there, as in a check run: the server calls that a bad request.
+    if answer.status == 404 or (setting.path.endswith("/tune") and "cannot fetch sysview" in answer.errors):
+        return None
+    data = answer.body.get("data")
+    if answer.status != 200 or not isinstance(data, Mapping):
+        raise _explain_refusal(setting, answer, "read")
+    if not enabled:
+        return data
+    if setting.any_will_do and data:
+        return setting.data
+    mount = data.get(enabled.group(2) + "/")
+    return mount if isinstance(mount, Mapping) else None
+
+
+def _list_differing(setting: Setting, existing: Mapping[str, Any] | None) -> list[str]:
+    """Names of the fields that are not as wanted; all of them for what is not there."""
+    if setting.absent:
+        return []
+    if existing is None:
+        return sorted(setting.data)
+    is_as_wanted = lasts if setting.at_least else is_same_value
+    return sorted(
+        name
+        for name, value in setting.data.items()
+        if not (name in setting.secret and name not in existing) and not is_as_wanted(value, existing.get(name))
+    )
+
+
+def _write(server: Server, setting: Setting, existed: bool) -> None:
+    if existed and _ENABLED.fullmatch(setting.path):
+        raise VaultError(
+            f"settings: {setting.path} exists with other fields, and the server changes none of them; adapt the "
+            "setting, or choose another path"
+        )
+    answer = (
+        server.request("delete", setting.path)
+        if setting.absent
+        else server.submit("post", setting.path, dict(setting.data))
+    )
+    if answer.status not in (200, 204):
+        raise _explain_refusal(setting, answer, "remove" if setting.absent else "write")
+
+
+def _explain_refusal(setting: Setting, answer: Answer, what: str) -> VaultError:
+    if answer.status == 403:
+        return VaultForbidden(
+            f"settings: this credential may not {what} {setting.path}; give an administrator's in vault, and check the "
+            "namespace: a policy for one has its paths behind its name (docs/production.md)"
+        )
+    errors = _SECRET if any(str(setting.data[name]) in answer.errors for name in setting.secret) else answer.errors
+    kind = DeclarativeOnly if "declarative" in errors else VaultError
+    return kind(f"settings: the server does not {what} {setting.path}: {answer.status} {errors}")
+
+
+def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> dict:
+    header = {"before_header": setting.path, "after_header": setting.path}
+    if setting.absent:
+        policy = (existing or {}).get("policy")
+        return {**header, "before": f"{policy or 'present'}\n", "after": ""}
+    before = None if existing is None else {name: existing.get(name) for name in setting.data}
+    # What stays is shown as the server writes it on both sides: 3600 and 1h would look like a change.
+    after = {**(before or {}), **{name: setting.data[name] for name in differing}}
+    return {**header, "before": _show(setting, before), "after": _show(setting, after)}
+
+
+def _show(setting: Setting, data: Mapping[str, Any] | None) -> object:
+    """A policy as its text, anything else as its fields."""
+    if data is None:
+        return ""
+    if set(data) == {"policy"}:
+        return str(data["policy"] or "")
+    return {name: _SECRET if name in setting.secret else value for name, value in data.items()}

@@ -1,0 +1,96 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Mistakes in the variables of hosts: which are found, and what is none."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.inventory_check import Host, run
+
+KEY = {"key": "/etc/keyops/mail.key", "usage": "key_transport"}
+ARCHIVE = {"keyops_vault": {"path": "/vault.db"}, "keyops_recovery_groups": [{"name": "office"}]}
+
+
+def host(name: str = "mail1", **variables: Any) -> Host:
+    return Host(name, variables, variables.get)
+
+
+def check(*hosts: Host, strict: bool = False) -> dict:
+    return run(ControllerTask({"strict": strict}, None, False, "localhost", "ops", print), hosts)
+
+
+def problems(*hosts: Host) -> list[tuple[str, str, list[str]]]:
+    return [(row["problem"], row["name"], row["hosts"]) for row in check(*hosts)["results"]]
+
+
+def test_a_mistyped_name_is_told_once_for_all_hosts() -> None:
+    result = check(*(host(name, keyops_key=[]) for name in ("a", "b", "c", "d", "e")))
+    assert result["results"] == [
+        {
+            "problem": "unknown_variable",
+            "name": "keyops_key",
+            "nearest": "keyops_keys",
+            "hosts": ["a", "b", "c", "d", "e"],
+        }
+    ]
+    assert len(result["warnings"]) == 1
+    assert "(a, b, c and 2 more)" in result["warnings"][0]
+
+
+@pytest.mark.parametrize(
+    "variables",
+    [
+        {},
+        {"keyops_vault": ARCHIVE["keyops_vault"]},
+        {**ARCHIVE, "keyops_recovery_groups": []},
+        {**ARCHIVE, "keyops_vault": None},
+    ],
+)
+def test_an_encryption_key_without_vault_or_groups_is_archived_by_nobody(variables: dict) -> None:
+    assert problems(host(keyops_keys=[KEY], **variables)) == [("unarchived_key", KEY["key"], ["mail1"])]
+
+
+@pytest.mark.parametrize(
+    "changed",
+    [
+        {"archive": False},
+        {"archive": "never"},
+        {"state": "absent"},
+        {"usage": "signature"},
+        {"usage": "authentication"},
+    ],
+)
+def test_a_key_that_needs_no_archive_is_no_mistake(changed: dict) -> None:
+    assert problems(host(keyops_keys=[{**KEY, **changed}])) == []
+
+
+def test_an_archived_key_is_no_mistake() -> None:
+    assert problems(host(keyops_keys=[KEY], **ARCHIVE), host("web1")) == []
+
+
+@pytest.mark.parametrize("strict", [False, True])
+def test_an_owner_that_yaml_took_for_a_number_is_told(strict: bool) -> None:
+    (warning,) = check(host(keyops_key_owner=750), host("web1", keyops_key_owner="750"), strict=strict)["warnings"]
+    assert "'750'" in warning and "(mail1)" in warning
+
+
+def test_strict_makes_errors_of_them() -> None:
+    with pytest.raises(InventoryMistake):
+        check(host(keyops_keys=[KEY]), strict=True)
+    with pytest.raises(InventoryMistake):
+        check(host(keyops_mine="secret"), strict=True)
+
+
+@pytest.mark.parametrize("text", [True, "Yes", "true"])
+def test_each_host_may_be_strict(text: object) -> None:
+    hosts = [host(keyops_mine="secret"), host("web1", keyops_strict=text)]
+    with pytest.raises(InventoryMistake):
+        check(*hosts)
+    assert check(hosts[0], host("web1", keyops_strict="no"))["warnings"]

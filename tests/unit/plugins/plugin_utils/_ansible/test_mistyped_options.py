@@ -1,0 +1,63 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""No action of any module takes a value of another type for one that opens more than was meant."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+
+PACKAGE = "ansible_collections.keyops.lifecycle.plugins.action."
+ACTIONS = sorted(path.stem for path in (Path(__file__).parents[5] / "plugins" / "action").glob("*.py"))
+
+#: What Ansible would convert without a word.
+WRONG = {"int": (True, False), "list": (True, 7, 1.5, "")}
+#: Options that were empty, and what they guard was off.
+NEVER_EMPTY = {"ca_cert", "log_signing_key"}
+
+
+def wrong(spec: dict, place: tuple = ()) -> Iterator[tuple[tuple, object]]:
+    """Every option with every value that it must not have."""
+    for name, option in spec.items():
+        values = WRONG.get(option["type"], ("",) if name in NEVER_EMPTY else ())
+        yield from (((*place, name), value) for value in values)
+        yield from wrong(option.get("options", {}), (*place, name))
+
+
+def give(spec: dict, place: tuple, value: object) -> dict:
+    """The options of a task in which only this one is given."""
+    name, *inner = place
+    if not inner:
+        return {name: value}
+    suboptions = give(spec[name]["options"], tuple(inner), value)
+    return {name: [suboptions] if spec[name]["type"] == "list" else suboptions}
+
+
+def validated(module: str, options: dict) -> dict:
+    action = object.__new__(importlib.import_module(PACKAGE + module).ActionModule)
+    action._user_options = options
+    return action._validate_options()
+
+
+@pytest.mark.parametrize("module", ACTIONS)
+def test_a_value_of_another_type_is_an_error_that_names_the_option(module: str) -> None:
+    spec = importlib.import_module(PACKAGE + module).ActionModule.argument_spec
+    for place, value in wrong(spec):
+        with pytest.raises(OptionError, match=f"^{'.'.join(place)}: "):
+            validated(module, give(spec, place, value))
+            pytest.fail(f"{place} took {value!r}")
+
+
+def test_yes_is_no_minimum_threshold() -> None:
+    group = {"name": "office", "threshold": 1, "agents": []}
+    task = {"keys": [{"key": "/k"}], "key_owner": "mail1", "recovery_groups": [group]}
+    assert validated("key_archive", {**task, "minimum_threshold": "1"})["minimum_threshold"] == 1
+    with pytest.raises(OptionError, match="minimum_threshold"):
+        validated("key_archive", {**task, "minimum_threshold": True})

@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The rule ``archive_retention``: what is due, and what is not."""
+
+from __future__ import annotations
+
+import datetime
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
+
+KEY = "1" * 64
+NOW = times.parse("2036-06-01T00:00:00Z")
+
+
+def find(created, live=(), incomplete=(), retention="10y"):
+    policy = load_policy({"usages": {"key_transport": {"archive_retention": retention}}})
+    record = Record(KEY, 1, "alice", "key_transport", "rsa-3072", b"", "mail1", "/k", created)
+    vault = VaultSeen(records={KEY: (record,)}, incomplete=frozenset(incomplete))
+    moment = Moment(NOW, datetime.timedelta(days=30))
+    return [finding.kind.id for finding in archive_findings.find_past_retention(vault, policy, live, moment)]
+
+
+def test_what_is_due():
+    assert find("2026-05-31T00:00:00Z") == ["KL034"]
+    assert find("2026-06-02T00:00:00Z") == []
+    assert find("2026-05-31T00:00:00Z", retention=None) == []
+
+
+@pytest.mark.parametrize(
+    ("unlayered", "rule", "severity"),
+    [
+        *(({KEY: "office"}, None, "info"), ({KEY: "office"}, "required", "medium"), ({}, "required", None)),
+        *((None, None, None), (None, "allowed", None), (None, "required", "medium")),
+    ],
+)
+def test_what_only_rsa_and_ecdh_protect(unlayered, rule, severity):
+    policy = load_policy({"usages": {"key_transport": {"post_quantum_layer": rule}}})
+    group = RecordedGroup("office", 2, "0" * 32, ())
+    record = Record(KEY, 1, "alice", "key_transport", "rsa-3072", b"", "mail1", "/k", "", groups=(group,))
+    found = list(archive_findings.find_unlayered(VaultSeen(records={KEY: (record,)}, unlayered=unlayered), policy))
+    assert [(finding.severity or finding.kind.severity, finding.kind.id) for finding in found] == (
+        [(severity, "KL036")] if severity else []
+    )
+    assert all("1 of 1 archived keys" in finding.detail and "mail1:/k" in finding.detail for finding in found)
+
+
+@pytest.mark.parametrize("other", [{"live": [KEY]}, {"incomplete": [(KEY, 1)]}], ids=["still in use", "destroyed"])
+def test_what_is_not(other):
+    assert find("2016-01-01T00:00:00Z", **other) == []

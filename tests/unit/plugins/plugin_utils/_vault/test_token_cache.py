@@ -1,0 +1,138 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""One login for all workers of a play."""
+
+from __future__ import annotations
+
+import os
+import time
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _memory_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.token_cache import (
+    keep,
+    recall,
+    take_shared_token,
+)
+
+
+@pytest.fixture
+def name():
+    return os.urandom(8).hex()
+
+
+class Server:
+    def __init__(self, seconds=3600.0):
+        self.logins = 0
+        self.seconds = seconds
+
+    def log_in(self):
+        self.logins += 1
+        return f"token {os.getpid()} {self.logins}", self.seconds
+
+
+def in_children(count, work):
+    """What ``work`` returns in so many forked processes at once."""
+    readers = []
+    for _number in range(count):
+        reader, writer = os.pipe()
+        if not os.fork():
+            os.write(writer, work().encode())
+            os._exit(0)
+        os.close(writer)
+        readers.append(reader)
+    answers = [os.read(reader, 1000).decode() for reader in readers]
+    for reader in readers:
+        os.close(reader)
+        os.wait()
+    return answers
+
+
+def test_forked_workers_share_one_login(name):
+    def work():
+        server = Server()
+        token = take_shared_token(name, lambda: (time.sleep(0.2), server.log_in())[1])
+        return f"{token}|{server.logins}"
+
+    answers = [answer.split("|") for answer in in_children(8, work)]
+    assert len({token for token, _logins in answers}) == 1
+    assert sum(int(logins) for _token, logins in answers) == 1
+
+
+def test_who_logs_in_may_ask_what_others_know(name):
+    def log_in(server):
+        assert recall(f"{name} more") is None
+        keep(f"{name} more", True)
+        time.sleep(0.2)
+        return server.log_in()
+
+    def work():
+        server = Server()
+        return f"{take_shared_token(name, lambda: log_in(server))}|{server.logins}"
+
+    answers = [answer.split("|") for answer in in_children(8, work)]
+    assert sum(int(logins) for _token, logins in answers) == 1
+    assert recall(f"{name} more") is True
+
+
+def test_names_do_not_share(name):
+    server = Server()
+    assert take_shared_token(name, server.log_in) != take_shared_token(name + "x", server.log_in)
+    assert take_shared_token(name, server.log_in) != take_shared_token(name + "x", server.log_in)
+    assert server.logins == 2
+
+
+def test_a_refused_token_is_replaced_once(name):
+    server = Server()
+    spent = take_shared_token(name, server.log_in)
+    new = take_shared_token(name, server.log_in, refused=spent)
+    assert new != spent
+    assert take_shared_token(name, server.log_in, refused=spent) == new
+    assert server.logins == 2
+
+
+def test_a_token_near_its_end_is_not_used(name):
+    server = Server(seconds=20)
+    assert take_shared_token(name, server.log_in) != take_shared_token(name, server.log_in)
+
+
+def test_those_who_waited_for_a_login_that_failed_fail_with_it(name):
+    """Each trying for itself, one after the other, would take the number of hosts times the vault's timeout."""
+
+    def refuse():
+        time.sleep(0.5)
+        raise VaultForbidden("no")
+
+    def work():
+        start = time.monotonic()
+        with pytest.raises(VaultForbidden, match="no"):
+            take_shared_token(name, refuse)
+        return f"{time.monotonic() - start:.2f}"
+
+    took = [float(seconds) for seconds in in_children(8, work)]
+    assert max(took) < 2
+    assert take_shared_token(name, Server().log_in), "whoever comes later tries again"
+
+
+def test_a_killed_worker_locks_nobody_out(name):
+    def die():
+        os.kill(os.getpid(), 9)
+        return "", 0.0
+
+    child = os.fork()
+    if not child:
+        take_shared_token(name, die)
+    os.waitpid(child, 0)
+    assert take_shared_token(name, Server().log_in)
+
+
+def test_a_python_built_for_an_older_system_has_the_memory_too(monkeypatch):
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+    with _memory_file.opened(b"content") as file:
+        assert "memfd:content" in os.readlink(f"/proc/self/fd/{file.fileno()}")
+        assert not os.get_inheritable(file.fileno())
+        assert file.read() == b"content"
