@@ -18,7 +18,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 with_leak_hunt := static ansible-lint unit-host
 # The longest first.
 side_by_side := integration unit molecule-fleet molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
-at_once := $(MAKE) --output-sync=target -o setup -o newest-environment
+at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment
 step = @printf '\n== %s ==\n'
 
 .PHONY: help
@@ -40,6 +40,13 @@ demo: collection ## Play the whole story on this machine, as an ordinary user (P
 	$(step) "demo: generate, archive, lose, recover"
 	@KEYOPS_VENV=$(build)/venv-demo $(run) demo/run
 
+.PHONY: agent
+agent: ## Build the wheel of keyops-agent in .build/dist/, and install it in an environment without Ansible
+	@tests/tools/venv $(build)/venv-agent agent
+	@$(build)/venv-agent/bin/hatchling build --target wheel --clean --directory $(build)/dist
+	@$(build)/uv/bin/uv pip install --quiet --no-config --no-cache --offline --compile-bytecode --reinstall-package keyops-agent \
+		--python $(build)/venv-agent $(build)/dist/keyops_agent-*.whl
+
 .PHONY: check
 check: setup ## Run the quick static checks, and the unit tests of what changed since origin/main
 	@$(run) tests/tools/lint ruff ruff-format mypy yamllint shell
@@ -47,8 +54,8 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 
 .PHONY: soak
 soak: ## Repeat kills, faults and fuzzing many times, without the preloader (as root; KEYOPS_SOAK=100: ten times more)
-	@$(MAKE) setup vault-servers
-	@$(at_once) -o vault-servers warm= -j 2 repetitions hashicorp molecule-fleet-hashicorp released-demos without-linux
+	@$(MAKE) setup agent vault-servers
+	@$(at_once) -o vault-servers warm= -j 2 repetitions hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
 
 .PHONY: repetitions
 repetitions: setup
@@ -77,7 +84,7 @@ released-demos: setup ## Run each release's own demo against this checkout
 test: ## Run all tests (as root: they start a fleet of SSH hosts)
 	$(step) "system packages"
 	@tests/tools/system-packages
-	@$(MAKE) setup newest-environment vault-servers
+	@$(MAKE) setup agent newest-environment vault-servers
 	$(step) "several stages at a time, since they wait as well as work; each is shown when it has ended"
 	@rm -rf $(build)/failed
 	@$(at_once) -j 2 leak-hunt $(with_leak_hunt) || tests/tools/stage --failed
@@ -125,9 +132,14 @@ molecule-default: newest-environment ## Run the roles on this machine, without r
 	@$(newest) tests/tools/stage molecule-default $(warm) molecule test --scenario-name default
 
 .PHONY: molecule-ten-years
-molecule-ten-years: setup ## Let an archive outlive its agents, its hosts and its owner, without root
+molecule-ten-years: setup agent ## Let an archive outlive its agents, its hosts and its owner, without root
 	$(step) "molecule: ten_years (this machine, three generations of agents)"
 	@$(run) tests/tools/stage molecule-ten_years $(warm) molecule test --scenario-name ten_years
+
+.PHONY: ten-years-variants
+ten-years-variants: setup agent ## Run the scenario ten_years on OpenBao, and with an agent on an emulated card (root)
+	@for variant in openbao card; do $(run) tests/tools/stage molecule-ten_years-$$variant \
+		python molecule/ten_years/people.py $$variant $(warm) molecule test --scenario-name ten_years; done
 
 .PHONY: molecule-fleet
 molecule-fleet: setup ## Run the roles on three SSH hosts with a vault of three OpenBao servers (root)
@@ -167,7 +179,7 @@ molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host,
 	@$(run) tests/tools/stage molecule-data_recovery $(warm) molecule test --scenario-name data_recovery
 
 .PHONY: integration
-integration: setup ## Run the other integration tests (root)
+integration: setup agent ## Run the other integration tests (root)
 	$(step) "integration tests: four files at a time, since they wait as well as work"
 	@$(run) tests/tools/stage integration $(warm) pytest -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
 

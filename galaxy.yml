@@ -18,6 +18,7 @@ repository: https://example.com/keyops/lifecycle
 build_ignore:
   - ".*"
   - Makefile
+  - agent
   - demo
   - molecule
   - pyproject.toml

@@ -42,6 +42,7 @@ action_groups:
     - share_handover
     - share_takeover
     - handover_completion
+    - recovery_agents
     - share_protection
     - share_repair
     - agent_proof
@@ -79,6 +80,7 @@ action_groups:
     - share_handover
     - share_takeover
     - handover_completion
+    - recovery_agents
     - share_protection
     - share_repair
     - agent_proof

@@ -47,7 +47,8 @@
     - name: Ask whether to approve
       ansible.builtin.pause:
         prompt: |
-          {{ {'destroy': 'DESTROY for ever', 'lift_hold': 'LIFT all holds on', 'protect': 'DESTROY shares without a post-quantum layer in'}[
+          {{ {'destroy': 'DESTROY for ever', 'lift_hold': 'LIFT all holds on', 'retire': 'DESTROY replaced shares of',
+              'protect': 'DESTROY shares without a post-quantum layer in'}[
              __keyops_looked_at.purpose] }} the archive of
           {{ __keyops_looked_at.key_count }} key(s):
           {% for owner in __keyops_looked_at.key_owners[:50] %}

@@ -55,8 +55,8 @@
       ansible.builtin.debug:
         msg: >-
           Decision ID: {{ __keyops_decision.decision_id | default('(none in check mode)', true) }}, about {{ __keyops_decision.key_count }} key(s) of
-          {{ __keyops_decision.key_owners | join(', ') }}. Give it to the agents by telephone, ticket or in a meeting; each runs the
-          playbook approve_decision.
+          {{ __keyops_decision.key_owners | join(', ') }}. Run the playbook agents for the letters, and tell the agents this code by
+          telephone: {{ __keyops_decision.decision_id | keyops.lifecycle.code if __keyops_decision.decision_id else '(none)' }}
       when: keyops_decision_id is not defined
 
     - name: Destroy
@@ -105,7 +105,7 @@
       vars:
         __keyops_awaited: "{{ __keyops_left | map(attribute='missing') | select | unique }}"
         __keyops_remedies:
-          not approved: have more agents run approve_decision, merge their copy if they use one, and run this again
+          not approved: collect more approvals with the playbook agents (or approve_decision and merge), and run this again
           held: have the holds released (keyops_purpose=lift_hold), and ask for a new decision
           archived anew: ask for a new decision
           expired: ask for a new decision

@@ -10,10 +10,6 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars:
-    __keyops_vaults: >-
-      {{ [keyops_vault] if keyops_vault is defined
-         else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined') | map(attribute='keyops_vault') | unique }}
   vars_files: [vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
@@ -23,9 +19,7 @@
 
     - name: Compare the vault with today's agents
       keyops.lifecycle.archive_status:
-        vault: >-
-          {{ __keyops_vaults[0] if __keyops_vaults | length == 1
-             else undef(hint='The inventory has no keyops_vault, or its hosts have different ones: set one for the group all, or with -e.') }}
+        vault: "{{ __keyops_only_vault }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         find: "{{ keyops_find | default(omit) }}"
         dest: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_status_file | expanduser] | path_join if keyops_status_file is defined else omit }}"

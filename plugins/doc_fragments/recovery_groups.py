@@ -31,6 +31,17 @@ options:
           - They do not count towards recoverability, and their proofs are cancelled.
         type: list
         elements: str
+      successors:
+        description:
+          - By the name of an agent who has left this group, the name of their successor, or null if there is none.
+          - Needed only for a predecessor in O(recovery_groups[].lost), or to choose among several successors.
+        type: dict
+      recipient:
+        description: The agent whose machine restores lost shares or makes new ones. By default one is proposed.
+        type: str
+      prover:
+        description: The agent whose machine verifies new shares. By default one is proposed.
+        type: str
       agents:
         description: The recovery agents.
         type: list

@@ -128,12 +128,19 @@ options:
 """
 
 
-#: The same suboptions under the names of a migration's two vaults.
-ModuleDocFragment.MIGRATION = "options:\n" + "".join(  # type: ignore[attr-defined]
-    f"  {name}:\n    description: {text}\n    type: dict\n    required: true\n    suboptions:\n"
-    + ModuleDocFragment.DOCUMENTATION.partition("    suboptions:\n")[2].replace("O(vault.", f"O({name}.")
-    for name, text in (
-        ("source", "The vault that everything is copied from."),
-        ("destination", "The vault that everything is copied to. A missing SQLite vault is made."),
+def _describe(name: str, text: str, required: bool) -> str:
+    """The same suboptions under another name."""
+    suboptions = ModuleDocFragment.DOCUMENTATION.partition("    suboptions:\n")[2].replace("O(vault.", f"O({name}.")
+    return (
+        f"  {name}:\n    description: {text}\n    type: dict\n    required: {required}\n    suboptions:\n{suboptions}"
     )
+
+
+ModuleDocFragment.MIGRATION = (  # type: ignore[attr-defined]
+    "options:\n"
+    + _describe("source", "The vault that everything is copied from.", True)
+    + _describe("destination", "The vault that everything is copied to. A missing SQLite vault is made.", True)
+)
+ModuleDocFragment.DESTROYER = "options:\n" + _describe(  # type: ignore[attr-defined]
+    "destroyer_vault", "The same vault server with the duty C(destroyer), for the run that destroys old shares.", False
 )

@@ -21,52 +21,14 @@ from __future__ import annotations
 import json
 import resource
 import traceback
-from dataclasses import dataclass, field
-from typing import Any, Callable
+from typing import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options, _predictions, _supported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, require_libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-
-
-@dataclass(frozen=True)
-class HostTask:
-    """What a flow gets.
-
-    Attributes:
-        params: validated options; secrets are among them.
-        check_mode: change nothing, predict.
-        step: the internal step that the action asks for, or None.
-        relay: what the controller relays for this step (a JSON value), or None.
-    """
-
-    params: dict = field(repr=False)
-    check_mode: bool = False
-    step: str | None = None
-    relay: Any = field(default=None, repr=False)
-
-
-@dataclass(frozen=True)
-class FlowResult:
-    """What a flow returns; nothing in it is secret.
-
-    Attributes:
-        changed: whether the host was changed (or would be, in check mode).
-        results: one dictionary per item of ``keys``.
-        diff: ``{"before_header", "after_header", "before", "after"}`` of facts, or empty.
-        relay: a JSON value for the controller, or None.
-        warnings: for the user.
-        extra: further return values of the module.
-    """
-
-    changed: bool
-    results: list
-    diff: list = field(default_factory=list)
-    relay: object = None
-    warnings: list = field(default_factory=list)
-    extra: dict = field(default_factory=dict)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 
 class _Module(AnsibleModule):

@@ -49,6 +49,15 @@ STATE_DIR = {"state_dir": {"type": "path"}}
 #: A folder on the controller; see _approvals/request_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 
+EXPECTED_HEADS: dict = {
+    "expected_heads": {
+        "type": "list",
+        "elements": "dict",
+        "default": [],
+        "options": {"number": {"type": "int", "required": True}, "digest": {"type": "str", "required": True}},
+    },
+}
+
 RECOVERY_GROUPS: dict = {
     "recovery_groups": {
         "type": "list",
@@ -57,6 +66,9 @@ RECOVERY_GROUPS: dict = {
             "name": {"type": "str", "required": True},
             "threshold": {"type": "int", "default": 2},
             "lost": {"type": "list", "elements": "str"},
+            "successors": {"type": "dict"},
+            "recipient": {"type": "str"},
+            "prover": {"type": "str"},
             "agents": {
                 "type": "list",
                 "elements": "dict",

@@ -354,15 +354,7 @@ ARGUMENT_SPEC = {
             "expires": {"type": "str", "required": True},
         },
     },
-    "expected_heads": {
-        "type": "list",
-        "elements": "dict",
-        "default": [],
-        "options": {
-            "number": {"type": "int", "required": True},
-            "digest": {"type": "str", "required": True},
-        },
-    },
+    **_options.EXPECTED_HEADS,
     "known_log_problems": {"type": "list", "elements": "str", "default": []},
     "known_lost_heads": {"type": "list", "elements": "str", "default": []},
     "log_signing_certificates": {"type": "list", "elements": "str", "default": []},

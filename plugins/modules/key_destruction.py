@@ -19,6 +19,8 @@ description:
     the key stays archived. Each share takes the approval of its own agent, whose machine has opened the other one.
     Old shares take that of the agent who has their place now, or of a quorum of the new group, and
     M(keyops.lifecycle.agent_proof) in the last half year.
+  - With O(purpose=retire), it destroys such old shares whether or not they have the layer.
+    M(keyops.lifecycle.recovery_agents) asks for that decision.
   - Nothing is destroyed in a vault that was rolled back, or in a SQLite vault that another process has open.
   - Copies are not reached. Backups of the vault, deposits with escrow agencies and the key on its host are
     yours to remove.
@@ -31,7 +33,7 @@ options:
   purpose:
     description: What the decision must be about. Nothing is destroyed when it is about something else.
     type: str
-    choices: [destroy, protect]
+    choices: [destroy, protect, retire]
     default: destroy
   expected_heads:
     description: Heads that the event log must have, in addition to those that this controller remembers.
@@ -115,14 +117,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.PRESENT_GROUPS,
-    "expected_heads": {
-        "type": "list",
-        "elements": "dict",
-        "default": [],
-        "options": {"number": {"type": "int", "required": True}, "digest": {"type": "str", "required": True}},
-    },
+    **_options.EXPECTED_HEADS,
     "decision_id": {"type": "str", "required": True},
-    "purpose": {"type": "str", "choices": ["destroy", "protect"], "default": "destroy"},
+    "purpose": {"type": "str", "choices": ["destroy", "protect", "retire"], "default": "destroy"},
     "certificate": {"type": "path"},
     "signing_key": {"type": "path", "no_log": False},
     "signing_key_passphrase": {"type": "str", "no_log": True},

@@ -190,15 +190,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
-    "expected_heads": {
-        "type": "list",
-        "elements": "dict",
-        "default": [],
-        "options": {
-            "number": {"type": "int", "required": True},
-            "digest": {"type": "str", "required": True},
-        },
-    },
+    **_options.EXPECTED_HEADS,
     "signing_certificates": {"type": "list", "elements": "str", "default": []},
     "known_problems": {"type": "list", "elements": "str", "default": []},
     "since": {"type": "int", "default": 1},

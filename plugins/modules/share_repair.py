@@ -45,6 +45,15 @@ options:
         description: How many of the new agents must agree.
         type: int
         default: 2
+      successors:
+        description: Ignored; it lets a group of the inventory be given as it is.
+        type: dict
+      recipient:
+        description: Ignored; it lets a group of the inventory be given as it is.
+        type: str
+      prover:
+        description: Ignored; it lets a group of the inventory be given as it is.
+        type: str
       lost:
         description:
           - Names of agents of this group who have lost their keys or can no longer be reached.

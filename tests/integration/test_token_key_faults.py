@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library, objects
 
 LABELS = [f"label-{number}" for number in range(8)]

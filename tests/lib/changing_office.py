@@ -72,7 +72,7 @@ class Office:
     def count_handed(self):
         """Statements with shares without the layer."""
         with self.open(True) as vault:
-            return len(handed_messages.read(vault))
+            return len(handed_messages.read(vault, with_layer=False))
 
     def audit(self):
         """What is wrong with the vault, and the keys that are open to quantum computers."""

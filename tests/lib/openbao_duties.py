@@ -45,7 +45,7 @@ class Server:
     def list_plain(self) -> frozenset[str]:
         """The shares that are there without a post-quantum layer, and the statements that have such."""
         with open_vault(self.log_in("auditor"), True) as vault:
-            return vault.exists(vault.list("shares/")) | handed_messages.read(vault).keys()
+            return vault.exists(vault.list("shares/")) | handed_messages.read(vault, with_layer=False).keys()
 
 
 def _read_agent_id(agent: story.Agent) -> str:

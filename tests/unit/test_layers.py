@@ -25,7 +25,7 @@ PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 HOST_LAYERS = [
     ["_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets", "_memory_file"],
     ["_predictions", "_platform"],
-    ["_model"],
+    ["_model", "_host_task"],
     ["_formats"],
     ["_owners", "_folders", "_inheritance", "_drafts", "_locks"],
     ["_files"],
@@ -60,7 +60,7 @@ ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/",
 #: The subjects in plugin_utils. A file imports its own and earlier ones; a module's entry file may import any.
 SUBJECTS = [
     *("_vault", "_log", "_ansible", "_policy", "_certificates", "_archive", "_approvals", "_membership"),
-    *("_retention", "_escrow", "_copies", "_keys", "_recovery", "_status", "_audit", "_report"),
+    *("_retention", "_escrow", "_copies", "_keys", "_recovery", "_status", "_audit", "_report", "_letters"),
 ]
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 

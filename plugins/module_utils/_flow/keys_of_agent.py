@@ -48,7 +48,8 @@ def choose_post_quantum_key(params: dict, other: str) -> Callable[[], Any] | Non
         beside = os.path.join(os.path.dirname(reference.parse_path(params[other]).path), _NAME)
         path = beside if os.path.lexists(beside) else None
     passphrase = params[f"{other}_passphrase"] if passphrase is None else passphrase
-    return functools.cache(functools.partial(_load_post_quantum_key, path, passphrase)) if path else None
+    load = functools.cache(functools.partial(_load_post_quantum_key, path, passphrase)) if path else None
+    return params["key_ring"].keys.setdefault("post_quantum_key", load) if params.get("key_ring") else load
 
 
 def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:

@@ -12,12 +12,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+
+
+class KeyRing(ExitStack):
+    """Keys that stay open until its block ends, by option. As ``key_ring`` in the options, it serves many calls."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.keys: dict[str, Any] = {}
 
 
 @contextmanager
@@ -33,6 +41,11 @@ def opened(params: dict, options: Sequence[str], lock_in: str | None = None) -> 
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
             option's name in front.
     """
+    if ring := params.get("key_ring"):
+        new = [name for name in options if name not in ring.keys]
+        ring.keys.update(zip(new, ring.enter_context(opened({**params, "key_ring": None}, new, lock_in))))
+        yield [ring.keys[name] for name in options]
+        return
     on_tokens = [name for name in options if reference.is_token(params[name])]
     for name in options:
         _check(params, name, name in on_tokens)

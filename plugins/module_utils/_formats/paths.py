@@ -55,6 +55,18 @@ def request(request_id: str) -> str:
     return f"requests/{request_id}"
 
 
+def letter(letter_id: str) -> str:
+    return f"requests/letter/{letter_id}"
+
+
+def mailbox(number: int) -> str:
+    return f"requests/mailbox/{number:012d}"
+
+
+def answer(letter_id: str, agent_id: str, number: int) -> str:
+    return f"approvals/answer/{letter_id}/{agent_id}/{number}"
+
+
 def approval(request_id: str, key_id: str, agent_id: str, number: int) -> str:
     return f"approvals/{request_id}/{key_id}/{agent_id}/{number}"
 

@@ -34,14 +34,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 
 
-def parse_groups(options: list[dict], minimum_threshold: int, now: datetime.datetime) -> tuple[RecoveryGroup, ...]:
+def parse_groups(
+    options: list[dict], minimum_threshold: int, now: datetime.datetime | None
+) -> tuple[RecoveryGroup, ...]:
     """The recovery groups of the option.
 
     Args:
         options: ``[{name, threshold, agents: [{name, encryption_certificate, signing_certificate,
             wrapping_certificate}]}]``, PEM texts, as the argument spec leaves them (_options.RECOVERY_GROUPS).
         minimum_threshold: the smallest threshold that is allowed; 2 unless the user says otherwise.
-        now: aware time, to check the certificates against.
+        now: aware time, to check the certificates against; None accepts expired ones.
 
     Raises:
         RecoveryGroupError: naming the group, the agent and the remedy.
@@ -59,7 +61,7 @@ def parse_groups(options: list[dict], minimum_threshold: int, now: datetime.date
     return groups
 
 
-def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime) -> RecoveryGroup:
+def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime | None) -> RecoveryGroup:
     where = f"recovery_groups: group {option['name'][:200]!r}"
     try:
         names.check_name(option["name"], f"{where}: its name")
@@ -73,7 +75,7 @@ def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime) ->
 
 
 def read_lost(option: Mapping) -> frozenset[str]:
-    """The names in a group's ``lost``.
+    """The agents of a group who are in its ``lost``. A name that is also in ``successors`` is a predecessor's.
 
     Raises:
         RecoveryGroupError: one of them is not an agent of the group.
@@ -81,7 +83,7 @@ def read_lost(option: Mapping) -> frozenset[str]:
     given = option.get("lost") or ()
     lost = frozenset(
         str(name).strip() for name in (given if isinstance(given, (list, tuple)) else str(given).split(","))
-    )
+    ).difference(map(str, option.get("successors") or ()))
     agents = [str(agent.get("name")) for agent in option.get("agents") or ()]
     if unknown := sorted(lost.difference(agents)):
         import difflib  # imported here: few inventories have this mistake
@@ -89,7 +91,7 @@ def read_lost(option: Mapping) -> frozenset[str]:
         nearest = "".join(f" (did you mean {name}?)" for name in difflib.get_close_matches(unknown[0], agents, n=1))
         raise RecoveryGroupError(
             f"recovery_groups: group {option.get('name')!r}: lost: {unknown[0]!r} is not an agent of the group"
-            f"{nearest}; correct the name, or remove it if the agent was replaced"
+            f"{nearest}; correct the name, or name their successor in successors"
         )
     return lost
 
@@ -120,7 +122,7 @@ def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: in
         )
 
 
-def read_agent(where: str, option: dict, now: datetime.datetime) -> RecoveryAgent:
+def read_agent(where: str, option: dict, now: datetime.datetime | None) -> RecoveryAgent:
     """One agent of the option.
 
     Raises:
@@ -143,7 +145,7 @@ def read_agent(where: str, option: dict, now: datetime.datetime) -> RecoveryAgen
     )
 
 
-def _read_wrapping(where: str, option: dict, now: datetime.datetime) -> bytes:
+def _read_wrapping(where: str, option: dict, now: datetime.datetime | None) -> bytes:
     """The DER wrapping certificate, or nothing."""
     pem, where = option.get("wrapping_certificate"), f"{where}: wrapping_certificate"
     if not pem:

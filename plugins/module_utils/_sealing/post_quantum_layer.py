@@ -75,7 +75,7 @@ def read_recipient(data: bytes) -> KemRecipient:
     raise FormatError("its key must be ML-KEM-768 or ML-KEM-1024")
 
 
-def read_certificate(text: str, where: str, now: datetime.datetime) -> bytes:
+def read_certificate(text: str, where: str, now: datetime.datetime | None) -> bytes:
     """DER of an agent's ML-KEM certificate, which is valid now.
 
     Raises:

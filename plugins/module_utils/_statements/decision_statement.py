@@ -34,7 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 
-PURPOSES = ("destroy", "lift_hold", "protect")
+PURPOSES = ("destroy", "lift_hold", "protect", "retire")
+#: Those that destroy shares which nobody needs, and no key.
+SHARE_PURPOSES = ("protect", "retire")
 #: Keys in one page, and digests: it fits any vault.
 _KEYS, _DIGESTS = 1000, 5000
 
@@ -46,7 +48,7 @@ class Target:
     Attributes:
         sealed_keys: digests, sorted: what is destroyed. A key that was archived anew is another target. With
             ``protect``, those of its shares that were there with the post-quantum layer; and those of former agents
-            without it, whose places others have taken.
+            without it, whose places others have taken. With ``retire``, all replaced shares and their heirs'.
         holds: how many there were. One more is not lifted by this decision.
     """
 

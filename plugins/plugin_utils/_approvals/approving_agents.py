@@ -16,8 +16,11 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _OPENED = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
 
@@ -70,4 +73,18 @@ def _list_groups(claim: Mapping[str, Any], known: VaultContents) -> list[Recorde
         if isinstance(revision, Record) and revision.number == claim["record"]
         for group in revision.groups
         if group.name == claim["group"]
+    ]
+
+
+def warn_of_former(vault: Vault, opened: Iterable[Mapping], known: VaultContents) -> list[str]:
+    """A warning if keys were recovered with shares that a change of agents has replaced."""
+    rows = [row for row in opened if row.get("group") and row.get("key_id") in known.revisions]
+    valid = {row["key_id"]: records.list_valid(known.revisions[row["key_id"]]) for row in rows}
+    superseded = current_revisions.find_superseded(vault, valid)
+    if not (old := [row for row in rows if row["record"] in superseded[row["key_id"]]]):
+        return []
+    names = ", ".join(sorted({show(str(name)) for row in old for name in row["agents"]}))
+    return [
+        f"{len(old)} key(s) were recovered by a former quorum ({names}), not by today's. Run the playbook agents to "
+        "retire the old shares"
     ]

@@ -18,7 +18,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    SHARE_PURPOSES,
+    Target,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import describe_requester
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -30,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def run(task: ControllerTask) -> dict:
@@ -41,7 +45,7 @@ def run(task: ControllerTask) -> dict:
         return add_warnings(_approve(task, decision_id), remarks)
 
 
-class _About:
+class About:
     """What a decision is about, for the agent to see.
 
     Attributes:
@@ -49,40 +53,40 @@ class _About:
         names: of all agents of these keys.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, name: str) -> None:
+        self._name = name
         self.agents: dict[str, str] = {}
         self.names: set[str] = set()
         self._owners: Counter[str] = Counter()
         self._holds: Counter[str] = Counter()
         self._former: Counter[str] = Counter()
 
-    def add(self, task: ControllerTask, page: Sequence[Target], purpose: str) -> None:
-        """Compare some targets with the vault.
+    def add(self, vault: Vault, page: Sequence[Target], purpose: str) -> Sound:
+        """Compare some targets with the vault; returns their revisions in use.
 
         Raises:
             RecordMismatch: they are not as the decision says.
-            HostFailed, ObjectNotFound: shares with a post-quantum layer do not open.
         """
-        sound, present = current_revisions.read_revisions(task.vault, [target.key_id for target in page])
-        for reasons in decisions.find_held(task.vault, present).values():
+        sound, present = current_revisions.read_revisions(vault, [target.key_id for target in page])
+        for reasons in decisions.find_held(vault, present).values():
             self._holds.update(set(reasons))
         for target in page:
             if target.key_owner not in {revision.key_owner for revision in present[target.key_id]}:
                 raise RecordMismatch(
                     f"key {target.key_id} is not archived for {target.key_owner!r}, as the decision says"
                 )
-        if purpose == "protect":
+        if purpose in SHARE_PURPOSES:
             self._former.update(_count_former(page, sound, present))
-            _check_layers(task, present, {digest for target in page for digest in target.sealed_keys})
         self._owners.update(target.key_owner for target in page)
         self.names.update(agent.name for dummy, agent in _list_agents(present))
         self.agents.update(
             {
                 agent.agent_id: key_id_of_certificate(agent.signing_certificate)
                 for dummy, agent in _list_agents(present)
-                if agent.name == task.params["agent"]
+                if agent.name == self._name
             }
         )
+        return present
 
     def show(self) -> dict:
         """As the module returns it."""
@@ -96,9 +100,11 @@ class _About:
 def _approve(task: ControllerTask, decision_id: str) -> dict:
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
-    about = _About()
+    about = About(task.params["agent"])
     for page in decisions.read_targets(task.vault, decision):
-        about.add(task, page, decision.purpose)
+        present = about.add(task.vault, page, decision.purpose)
+        if decision.purpose in SHARE_PURPOSES:
+            _check_layers(task, present, {digest for target in page for digest in target.sealed_keys}, decision.purpose)
     require_agent(task.params["agent"], about.names)
     names = (paths.decision_approval(decision_id, agent_id, 1) for agent_id in about.agents)
     approvals = {path.split("/")[3]: [canonical.encode(content)] for path, content in task.vault.read(names).items()}
@@ -136,7 +142,7 @@ def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:
     return {agent.share: agent.name for agent in records.list_agents(revisions)}
 
 
-def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]], going: Set[str]) -> None:
+def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]], going: Set[str], purpose: str) -> None:
     """See that the agent's machine takes the post-quantum layer off each of its shares that the decision names.
 
     Raises:
@@ -152,7 +158,7 @@ def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]],
     }
     layered = {path.rsplit("/", 1)[1]: canonical.encode(content) for path, content in task.vault.read(shares).items()}
     missing = {key_id for path, key_id in shares.items() if path.rsplit("/", 1)[1] not in layered}
-    if missing - destroyed_archives.find(task.vault, missing):
+    if purpose == "protect" and missing - destroyed_archives.find(task.vault, missing):
         raise ObjectNotFound("the vault lacks a share whose post-quantum layer this agent was to open: run the audit")
     if layered:
         task.call("check", {"shares": layered})

@@ -23,7 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import carried
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: str) -> dict[str, list[str]]:
@@ -36,7 +37,7 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: s
         FileError: a file cannot be written.
     """
     _require_absolute(folder)
-    vault = _RememberingVault(source)
+    vault = RememberingVault(source)
     sound = records.read_valid(vault, key_ids)
     superseded = current_revisions.find_superseded(source, sound)
     names = sorted(_name_agents(revision for series in sound.values() for revision in series))
@@ -146,44 +147,3 @@ def predict(vault: Vault, request_id: str, new: _Approvals) -> dict[str, bytes]:
         taken = vault.exists(places)
         placed.update(zip((path for path in places if path not in taken), envelopes))
     return placed
-
-
-class _RememberingVault(Vault):
-    """A vault that is asked once for each object, however many agents get it.
-
-    Attributes:
-        objects: what was read since somebody emptied it.
-    """
-
-    def __init__(self, vault: Vault) -> None:
-        self._vault = vault
-        #: By path, the content; None where there is no object.
-        self._contents: dict[str, bytes | None] = {}
-        self._existing: dict[str, bool] = {}
-        self.objects: dict[str, bytes] = {}
-
-    def close(self) -> None:
-        return
-
-    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        raise AssertionError("nothing is written while a request is read")
-
-    def _exists(self, paths: Paths) -> frozenset[str]:
-        new = [path for path in paths if path not in self._existing]
-        existing = self._vault.exists(new)
-        self._existing.update({path: path in existing for path in new})
-        return frozenset(path for path in paths if self._existing[path])
-
-    def _read(self, paths: Paths) -> dict[str, bytes]:
-        new = [path for path in paths if path not in self._contents]
-        contents = self._vault.read(new)
-        self._contents.update({path: contents.get(path) for path in new})
-        known = {path: content for path in paths if (content := self._contents[path]) is not None}
-        self.objects.update(known)
-        return known
-
-    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
-        return self._vault.list(prefix, after, limit)
-
-    def _destroy(self, paths: Paths) -> None:
-        raise AssertionError("nothing is destroyed while a request is read")

@@ -92,7 +92,7 @@ def _list_layered(names: Iterable[str]) -> dict[str, str]:
 
 
 def read_recipients(
-    options: Sequence[Mapping], groups: Sequence[RecoveryGroup], now: datetime.datetime
+    options: Sequence[Mapping], groups: Sequence[RecoveryGroup], now: datetime.datetime | None
 ) -> tuple[dict[str, KemRecipient], list[str]]:
     """By agent ID, whom the layer is for, of those agents that have a ``post_quantum_certificate``; and warnings.
 
@@ -157,7 +157,7 @@ def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> 
 
 
 def read_recipient(
-    text: str, where: str, now: datetime.datetime, signing_certificate: bytes | None = None
+    text: str, where: str, now: datetime.datetime | None, signing_certificate: bytes | None = None
 ) -> KemRecipient:
     """Whom a layer is for, by the PEM of an ML-KEM certificate.
 

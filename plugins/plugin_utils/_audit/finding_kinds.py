@@ -205,7 +205,7 @@ KEY_WITHOUT_HOST = Kind(
 )
 AGENT_UNAVAILABLE = Kind(
     *("KL040", "agent-unavailable", "high", "Recovery agent who is lost or has failed a proof"),
-    "Have the agent restore their keys and run the playbook prove, or replace the agent (the playbook replace_agent) "
+    "Have the agent restore their keys and prove them, or replace the agent (both with the playbook agents) "
     "while the others still form a quorum.",
 )
 CERTIFICATE_EXPIRED = Kind(

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -140,7 +140,7 @@ def _list_agents(task: ControllerTask) -> dict[str, _Agent]:
             for agent in (agent for group in revision.groups for agent in group.agents):
                 agents.setdefault(agent.agent_id, _Agent(agent.name)).certificates.add(agent.signing_certificate)
     groups = task.params["recovery_groups"]
-    for group in parse_groups(groups, task.params["minimum_threshold"], times.now()) if groups else ():
+    for group in parse_groups(groups, task.params["minimum_threshold"], None) if groups else ():
         for successor in group.agents:
             known = agents.setdefault(successor.agent_id, _Agent(successor.name))
             known.certificates.add(successor.signing_certificate)

@@ -59,13 +59,13 @@ def run(task: ControllerTask) -> dict:
 
 
 def read_depositor(pem: str, option: str) -> bytes:
-    """DER of a certificate in an option.
+    """DER of a certificate in an option. It may have expired: deposits outlive certificates.
 
     Raises:
         OptionError: it is none.
     """
     try:
-        return read_certificate(pem, option, times.now())
+        return read_certificate(pem, option, None)
     except FormatError as error:
         raise OptionError(str(error)) from error
 

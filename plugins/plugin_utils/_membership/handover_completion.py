@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
@@ -54,8 +53,8 @@ def run(task: ControllerTask) -> dict:
 
 
 def _replace_agents(task: ControllerTask, name: str) -> dict:
-    groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
-    recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, times.now())
+    groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], None)
+    recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, None)
     successors = {agent.agent_id: agent for group in groups for agent in group.agents}
     members = Members(task.vault)
     named = members.resolve("agent", name)
@@ -87,8 +86,8 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
 def _replace_group(task: ControllerTask) -> dict:
     """Put the new group into the place of the old one."""
     name, options = task.params["group"], task.params["recovery_groups"]
-    groups = parse_groups(options, task.params["minimum_threshold"], times.now())
-    recipients, warnings = stored_shares.read_recipients(options, groups, times.now())
+    groups = parse_groups(options, task.params["minimum_threshold"], None)
+    recipients, warnings = stored_shares.read_recipients(options, groups, None)
     wanted = next((group for group in groups if group.name == name), None)
     if wanted is None:
         nearest = suggest(name, [group.name for group in groups])

@@ -68,9 +68,11 @@ def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
 def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[list[dict], set[str]] | None:
     """The rows, and the IDs of the keys that are left; None if nothing of this predecessor was handed over."""
     signers, shares, wanted = _find_shares(task, own_id, predecessor_id)
-    taken = {share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
+    # By digest: a successor with renewed certificates gets the same places again.
+    signed = {share.share: share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
+    taken = set(signed.values())
     handed = (
-        (envelope, {share.place for share in handover.shares})
+        (envelope, {share.digest: share.place for share in handover.shares})
         for signer in sorted(signers)
         for dummy, envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer)
         if handover.agent_id == predecessor_id
@@ -78,9 +80,9 @@ def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[
     rows: list[dict] = []
     groups: set[str] = set()  # in other groups the predecessor may have another successor
     while some := list(islice(handed, _HANDOVERS)):
-        groups.update(place[2] for dummy, places in some for place in places)
-        if waiting := {envelope: places for envelope, places in some if places - taken}:
-            key_ids = {place[0] for places in waiting.values() for place in places - taken}
+        groups.update(place[2] for dummy, places in some for place in places.values())
+        if waiting := {envelope: places for envelope, places in some if not places.keys() <= signed.keys()}:
+            key_ids = {place[0] for places in waiting.values() for place in places.values()}
             rows += _take_some(task, own_id, predecessor_id, list(waiting), key_ids)
     taken |= {(row["key_id"], row["record"], row["group"]) for row in rows if row["changed"]}
     # By share: when another agent's handover is completed meanwhile, the same share is in a later revision.
@@ -128,7 +130,7 @@ def _take_for_group(task: ControllerTask, own_id: str) -> dict:
         AgentUnknown: no record has such a group.
         ObjectNotFound: this agent has got no new share.
     """
-    name = task.params["group"]
+    name, only = task.params["group"], task.params.get("confirmed_group")  # keyops-agent has confirmed its prover
     places, old_ids = group_takeover.find_places(task.vault, name)
     if not old_ids:
         Members(task.vault).require_group("group", name)
@@ -137,7 +139,7 @@ def _take_for_group(task: ControllerTask, own_id: str) -> dict:
     for signer in sorted(old_ids):
         for dummy, dummy2, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer):
             new = handover.successor
-            if isinstance(new, NewGroup) and new.name == name and new not in groups:
+            if isinstance(new, NewGroup) and new.name == name and new not in groups and only in (None, new):
                 groups[new] = Inbox(task.vault, own_id, new, old_ids)
     for inbox in groups.values():
         waiting = inbox.walk_waiting(places)

@@ -82,6 +82,7 @@ def _decrypt_requested(task: ControllerTask, request_id: str) -> dict:
         outcome = _check(task, reply.relay)
         warnings = _compare_with_log(task.vault, request_id, outcome)
         used = approving_agents.list_event_keys(outcome["keys"], known) if outcome["unclosed"] else []
+        warnings += approving_agents.warn_of_former(task.vault, outcome["keys"] if used else [], known)
         used += [(key_id, "not recovered") for key_id in key_ids if key_id not in dict(used)]
     if outcome["unclosed"] and not task.check_mode:
         detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"

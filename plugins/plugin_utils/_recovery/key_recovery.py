@@ -49,7 +49,8 @@ def run(task: ControllerTask) -> dict:
         task.log.write("recover", "success", back, f"request {request_id}")
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call("close", keys=items)
-    result = add_warnings(reply.raw, [*known.problems, *unread, *known_heads.list_warnings(task.vault)])
+    former = approving_agents.warn_of_former(task.vault, reply.results, known)
+    result = add_warnings(reply.raw, [*former, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
     with naming_damaged(unread):
         _require_all_back(task, reply.results, result)
     return result

@@ -40,17 +40,18 @@ class Handed:
     copies: frozenset[str]
 
 
-def read(vault: Vault) -> dict[str, Handed]:
-    """Each such statement by its path."""
+def read(vault: Vault, with_layer: bool) -> dict[str, Handed]:
+    """Each such statement by its path; ``with_layer`` adds those whose shares have the layer."""
     handed: dict[str, Handed] = {}
     for path, envelope in (item for folder in _FOLDERS for item in paging.walk_objects(vault, folder)):
         with contextlib.suppress(FormatError):  # it hands nothing over
             handover = Handover.read_unverified(envelope)
-            if any(not share.message_digest for share in handover.shares):
+            bare = [share for share in handover.shares if not share.message_digest]
+            if bare or (with_layer and handover.shares):
                 left_id = "" if isinstance(handover.successor, NewGroup) else handover.agent_id
                 handed[path] = Handed(
                     frozenset((*share.place, left_id) for share in handover.shares),
-                    frozenset(share.digest for share in handover.shares if not handover.recipient_id),
+                    frozenset(share.digest for share in bare if not handover.recipient_id),
                 )
     return handed
 

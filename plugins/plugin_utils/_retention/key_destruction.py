@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Destroy the archive of keys, when a quorum of their agents has decided that; bare_shares.py is for the other purpose.
+"""Destroy the archive of keys when a quorum of their agents has decided that; bare_shares.py is for the other purposes.
 
 1. For every revision that is in use, m agents of a group have approved this decision. What was archived or held since
    is kept.
@@ -23,7 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    SHARE_PURPOSES,
+    Decision,
+    Target,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
@@ -35,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import bare_shares, destruction_certificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import destruction_certificate, old_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -51,8 +55,8 @@ def run(task: ControllerTask) -> dict:
     path = task.params["certificate"]
     signing_key = _prepare_certificate(task.params) if path and purpose == "destroy" else None
     with contextlib.nullcontext() if task.check_mode else task.vault.destroying():
-        if purpose == "protect":
-            result = _destroy_bare_shares(task, decision_id, decision)
+        if purpose in SHARE_PURPOSES:
+            result = _destroy_old_shares(task, decision_id, decision)
         else:
             rows = [row for page in pages for row in _destroy(task, decision_id, page, decision)]
             result = _describe(task, [*rows, *_list_expired(task.vault, decision, rows)])
@@ -73,12 +77,12 @@ def _prepare_certificate(params: Mapping) -> Any:
     return read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
 
 
-def _destroy_bare_shares(task: ControllerTask, decision_id: str, decision: Decision) -> dict:
-    shares = bare_shares.BareShares(task.vault, decision_id, decision, task.params["recovery_groups"])
+def _destroy_old_shares(task: ControllerTask, decision_id: str, decision: Decision) -> dict:
+    shares = old_shares.OldShares(task.vault, decision_id, decision, task.params["recovery_groups"])
     for batch in shares.walk():
         if batch.paths and not task.check_mode:
             keys = [(key_id, batch.what) for key_id in sorted(batch.key_ids)]
-            task.log.write("protect", "success", keys, f"decision {decision_id}: {decision.reason}")
+            task.log.write(decision.purpose, "success", keys, f"decision {decision_id}: {decision.reason}")
             task.vault.destroy(batch.paths)
     return shares.make_result()
 

@@ -14,7 +14,7 @@ when its heirs open theirs. Who asks here learns what the vault proves of that:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -99,15 +99,22 @@ def _list_former(revisions: Iterable[Record]) -> set[str]:
 
 
 class NamedShares:
-    """What a decision to ``protect`` names: shares that can go, and those that replace them.
+    """What a decision to ``protect`` or ``retire`` names: shares that can go, and those that replace them.
 
     The machines of their agents open these before they approve. bare_shares.py carries the decision out.
     """
 
-    def __init__(self, vault: Vault) -> None:
-        self._vault = vault
+    def __init__(self, vault: Vault, purpose: str = "protect") -> None:
+        self._vault, self._retires = vault, purpose == "retire"
         self._replaced = ReplacedShares(vault)
-        self._handed = {seat for handed in handed_messages.read(vault).values() for seat in handed.seats}
+        self._messages = handed_messages.read(vault, self._retires).values()
+        self._handed = {seat for handed in self._messages for seat in handed.seats}
+        self._taken: set[handed_messages.Seat] = set()
+        self._has_shares = False
+
+    def has_work(self) -> bool:
+        """Whether the decision would destroy anything of the keys that ``find`` has seen."""
+        return self._has_shares or any(handed.seats <= self._taken for handed in self._messages)
 
     def find(self, sound: Sound, present: Sound) -> dict[str, tuple[str, ...]]:
         """By key ID, the digests that a decision about these keys names.
@@ -117,21 +124,23 @@ class NamedShares:
             present: those of them that are in use.
         """
         own = {key_id: list_shares(revisions) for key_id, revisions in present.items()}
-        going = stored_shares.find_twins(self._vault, frozenset[str]().union(*own.values()))
+        going = stored_shares.find_twins(self._vault, () if self._retires else frozenset[str]().union(*own.values()))
+        self._has_shares |= bool(going)
         named = {key_id: set(own.get(key_id, frozenset()) & going) for key_id in sound}
         replaced = self._replaced.find(sound, present)
-        existing = self._vault.exists(replaced)
+        existing = stored_shares.find(self._vault, replaced) if self._retires else self._vault.exists(replaced)
         heirs = {path: {agent for some in each for agent in some.agents} for path, each in replaced.items()}
-        bare = stored_shares.find_without_layer(self._vault, map(path_of, frozenset().union(*heirs.values())))
-
-        def is_able(heir: RecordedAgent) -> bool:
-            return path_of(heir) not in bare
-
+        able = find_stored(self._vault, frozenset().union(*heirs.values()), self._retires)
         for key_id, revisions in sound.items():
             handed = self._list_handed(revisions)
             for path in list_shares(revisions) & replaced.keys():
-                if path in existing | handed and all(each.are_enough(is_able) for each in replaced[path]):
-                    named[key_id].update({path, *map(path_of, filter(is_able, heirs[path]))})
+                if (path in existing or path in handed) and all(
+                    each.are_enough(able.__contains__) for each in replaced[path]
+                ):
+                    named[key_id].update({path, *map(path_of, able & heirs[path])})
+                    self._has_shares |= path in existing
+            gone = {path for path in named[key_id] if path in replaced}
+            self._taken.update(seat for item in revisions for seat in handed_messages.list_taken(item, gone))
         return {key_id: tuple(sorted({name_digest(path) for path in shares})) for key_id, shares in named.items()}
 
     def _list_handed(self, revisions: Iterable[Record]) -> set[str]:
@@ -139,6 +148,12 @@ class NamedShares:
         return {
             path_of(agent) for revision in revisions for agent in handed_messages.list_seated(revision, self._handed)
         }
+
+
+def find_stored(vault: Vault, heirs: Set[RecordedAgent], retires: bool) -> set[RecordedAgent]:
+    """The heirs whose shares are in the vault; to ``protect``, with the post-quantum layer."""
+    stored = (stored_shares.find if retires else stored_shares.find_layered)(vault, map(path_of, heirs))
+    return {heir for heir in heirs if path_of(heir) in stored}
 
 
 def list_shares(revisions: Iterable[Record]) -> frozenset[str]:

@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -30,8 +30,8 @@ _SHOWN = 5000
 
 def run(task: ControllerTask) -> dict:
     """Add the missing layers."""
-    groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
-    recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, times.now())
+    groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], None)
+    recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, None)
     if warnings:
         raise MissingLibrary(warnings[0])
     if not recipients:

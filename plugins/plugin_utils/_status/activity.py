@@ -23,7 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
     event_statement,
     request_statement,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    SHARE_PURPOSES,
+    Decision,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
@@ -36,10 +39,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The events that ``read_activity`` needs.
-ACTIONS = ("recover", "recover_data", "protect", "lift_hold", "deposit")
+ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit")
 _SUBJECT = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
 _DEPOSIT = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER = "drill-"
+_LETTERS = ("requests/letter/", "requests/mailbox/")
 _PAGE = 200
 
 
@@ -77,9 +81,8 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
     requests: list[dict] = []
     decided: list[dict] = []
     drills, invalid = [], []
-    for path, content in (
-        item for prefix in ("requests/", "decisions/") for item in paging.walk_objects(vault, prefix, _PAGE)
-    ):
+    listed = (path for prefix in ("requests/", "decisions/") for path in paging.walk_paths(vault, prefix))
+    for path, content in paging.read_each(vault, (path for path in listed if not path.startswith(_LETTERS)), _PAGE):
         prefix, name = path.split("/", 1)
         try:
             if prefix == "requests":
@@ -167,7 +170,7 @@ def _describe_decision(
         votes.count([revision], poll)  # a decision needs a quorum for every revision
     about = {"id": decision_id, "purpose": decision.purpose, "reason": decision.reason, "expires": decision.expires}
     # A decision does not count for a key that has got a hold since, even if that was released again.
-    since = decisions.read_holds(vault, present if decision.purpose != "protect" else ())
+    since = decisions.read_holds(vault, present if decision.purpose not in SHARE_PURPOSES else ())
     held = sum(len(series) != holds[key_id] for key_id, series in since.items())
     row = {**about, "key_count": len(remaining), "held": held, **votes.describe()}
     yield {**row, "possible": row["possible"] and held < len(remaining)}

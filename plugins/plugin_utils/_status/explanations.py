@@ -46,7 +46,9 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
         what = "the sealed key or too many shares are missing or damaged" if found.key.revisions else "no valid record"
         return Cause(what, f"Restore the vault from a backup. {_REARCHIVE}")
     if found.key.freeze:
-        remedy = "If the evidence is wrong, the agents run the playbook lift. Otherwise destroy the archive (decide)."
+        remedy = (
+            "If the evidence is wrong, run the playbook agents with keyops_unfreeze. Otherwise destroy it (decide)."
+        )
         return Cause(f"frozen: {found.key.freeze.reason}", remedy)
     route = found.routes[0]
     absent: dict[str, list[str]] = {}
@@ -57,7 +59,7 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
     reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in absent.items())
     if route.margin + len(route.former) >= 0:
         return Cause(f"{text} ({reasons})", f"{explain_handover(route.former)} {_REARCHIVE}", route.former)
-    remedy = "Have the missing agents restore their keys and run the playbook prove. If they cannot, enrol new agents."
+    remedy = "Have the missing agents restore their keys and prove them. If they cannot, enrol new agents."
     return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE}")
 
 
@@ -73,10 +75,7 @@ def _explain_absence(recorded: RecordedAgent, key: ArchivedKey, roster: Roster) 
 
 def explain_handover(former: Iterable[str]) -> str:
     """The steps that move the shares of former agents to today's."""
-    return (
-        f"Have {', '.join(former)} run the playbook hand_over with their old keys, and each successor take_over; then "
-        "run complete_handover (docs/agents.md)."
-    )
+    return f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares (docs/agents.md)."
 
 
 def explain_risk(route: Route, risk: str) -> str:

@@ -16,9 +16,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL = datetime.timedelta(days=30)
-#: Playbooks that run on an agent's machine, which has no inventory.
-_ON_AGENT = ("approve", "approve_decision", "enrol", "hand_over", "prove", "replace_agent")
-_AGENT_FILE = "@AGENT-approve.yml"
 
 #: A sentence, then the playbook and its extra variables, if there is a command.
 _Step = tuple[str, ...]
@@ -38,13 +35,12 @@ def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> lis
 
 
 def _write_command(inventory: Sequence[str], playbook: str, *variables: str) -> str:
-    sources = [] if playbook in _ON_AGENT else [part for source in inventory for part in ("-i", source)]
+    sources = [part for source in inventory for part in ("-i", source)]
     extra = [part for variable in variables for part in ("-e", variable)]
     return shlex.join(["ansible-playbook", *sources, f"keyops.lifecycle.{playbook}", *extra])
 
 
 def _for_keys(survey: Survey) -> Iterator[_Step]:
-    hand_over = ("hand_over", _AGENT_FILE, "keyops_successor_file=FILE")
     former: set[str] = set()
     named: set[str] = set()
     for found in survey.keys.values():
@@ -53,16 +49,16 @@ def _for_keys(survey: Survey) -> Iterator[_Step]:
         elif not found.key.is_destroyed:
             cause = explanations.explain_obstacle(found, survey.roster)
             named.update(cause.leaving)
-            yield (cause.remedy, *(hand_over if cause.leaving else ()))
+            yield (cause.remedy, *(["agents"] if cause.leaving else ()))
     if former - named:
-        yield explanations.explain_handover(sorted(former - named)), *hand_over
+        yield explanations.explain_handover(sorted(former - named)), "agents"
 
 
 def _for_approvals(status: Mapping) -> Iterator[_Step]:
     for row in (row for row in status["requests"] if row["possible"]):
         request, host = f"keyops_request_id={row['id']}", f"keyops_host={row['host']}"
         if row["needed"]:
-            yield _ask(row, "request"), "approve", _AGENT_FILE, "keyops_request_id=ID", "keyops_expected_owner=OWNER"
+            yield _ask(row, "request"), "agents"
         elif row["drill"]:
             yield "Complete the drill.", "drill", host
         else:
@@ -70,15 +66,17 @@ def _for_approvals(status: Mapping) -> Iterator[_Step]:
     for row in (row for row in status["decisions"] if row["possible"]):
         decision = f"keyops_decision_id={row['id']}"
         if row["needed"]:
-            yield _ask(row, "decision"), "approve_decision", _AGENT_FILE, "keyops_decision_id=ID"
+            yield _ask(row, "decision"), "agents"
+        elif row["purpose"] == "retire":
+            yield "Retire the former agents.", "agents"
         else:
             yield f"Carry out decision {row['id'][:8]}.", "decide", f"keyops_purpose={row['purpose']}", decision
 
 
 def _ask(row: Mapping, what: str) -> str:
-    """Agents must get the ID from the requester: anybody with a credential can put a request into the vault."""
+    """Agents must get the code from the requester: anybody with a credential can put a request into the vault."""
     agents = f"{row['needed']} of {', '.join(row['awaited'])}"
-    return f"Have {agents} review {what} {row['id'][:8]}, with the ID that the requester gives them."
+    return f"Have {agents} review {what} {row['id'][:8]}, with the code that the requester gives them."
 
 
 def _for_agents(status: Mapping) -> Iterator[_Step]:
@@ -86,16 +84,14 @@ def _for_agents(status: Mapping) -> Iterator[_Step]:
     if status["counts"]["recoverable"] and (
         lost := [row["name"] for row in agents if row["state"] in ("lost", "failed")]
     ):
-        text = f"Unless their keys can be restored, have the other agents replace {', '.join(lost)} (docs/agents.md)."
-        people = ("keyops_lost_agent=NAME", "keyops_recipient=NAME", "keyops_successor_file=FILE")
-        yield text, "replace_agent", _AGENT_FILE, *people
+        text = f"Unless their keys can be restored, replace {', '.join(lost)} in the inventory (docs/agents.md)."
+        yield text, "agents"
     if due := [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]:
-        yield f"Have {', '.join(due)} prove that their keys work.", "prove", _AGENT_FILE
+        yield f"Have {', '.join(due)} prove that their keys work.", "agents"
     if expiring := [row["name"] for row in agents if row["expires"] <= soon and row["state"] != "lost"]:
-        text = (
-            f"Have {', '.join(expiring)} move their certificates (not keys) away, enrol again, and send you agent.yml."
-        )
-        yield text, "enrol", "keyops_agent=AGENT"
+        yield (f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml.",)
+    if status["letters"] or status["former_agents"]:
+        yield "Collect the agents' replies." if status["letters"] else "Retire the former agents.", "agents"
 
 
 def _for_deposits(status: Mapping) -> Iterator[_Step]:

@@ -11,6 +11,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys, explain_deposit
 
 #: A label and its lines.
@@ -28,6 +29,7 @@ def list_sections(status: Mapping) -> list[Section]:
     counts, drill = status["counts"], status["drill"]
     keys = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
     agents = sorted(status["agents"], key=lambda row: ("lost", "failed", "unproven", "proven").index(row["state"]))
+    letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
     steps = [
         line for row in status["next"][:_STEPS] for line in (row["text"], row["command"] and f"  {row['command']}")
     ]
@@ -41,6 +43,7 @@ def list_sections(status: Mapping) -> list[Section]:
         "Agents": _cut([_write_agent(row, status["time"]) for row in agents], _AGENTS),
         "Requests": _cut([_write_open(row, f"for {row['host']}") for row in status["requests"]]) or ["none open"],
         "Decisions": _cut([_write_open(row, f"to {row['purpose']}") for row in status["decisions"]]) or ["none open"],
+        "Letters": _cut(list(map(mailbox.write_line, letters)), _AGENTS),
         "Holds": _write_tally(status["holds"], "{keys}: {text}") or ["none"],
         "Freezes": _write_tally(status["freezes"], "{keys}: {text}") or ["none"],
         "Deposits": _cut(list(map(_write_deposit, status["deposits"]))) or ["none"],

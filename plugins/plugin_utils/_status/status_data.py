@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, next_steps
@@ -61,6 +62,7 @@ def read_status(
         "agents": [_describe_agent(agent, shares[agent.agent_id]) for agent in survey.roster.agents],
         "requests": activity.requests,
         "decisions": activity.decisions,
+        "letters": [sent.describe() for sent in mailbox.read_open(vault)],
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
         "problems": [*survey.roster.problems, *_describe_invalid(survey, activity)],

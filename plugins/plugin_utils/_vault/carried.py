@@ -12,7 +12,7 @@ a forger in the vault would: the agent's machine verifies it all. Only approvals
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, VaultReadOnly
@@ -24,6 +24,8 @@ _FORMAT = "keyops-carried/1"
 #: Bytes of a file: some hundred keys.
 _LIMIT = 64 * 1024 * 1024
 REQUEST, APPROVAL = ".request", ".approval"
+#: Where agents write.
+AGENTS_PREFIXES = ("approvals/", "lifts/")
 
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
@@ -42,53 +44,58 @@ def load(path: str) -> dict[str, bytes]:
     """
     content = _files.read_file(path, _LIMIT)
     try:
-        # A program on the way may have put a line end behind it, or written it in another encoding.
+        # A program on the way may have wrapped or quoted it, or written it in another encoding.
         text = (
             pem.remove_nuls(content).removeprefix(b"\xef\xbb\xbf").removeprefix(b"\xff\xfe").removeprefix(b"\xfe\xff")
         )
-        value = canonical.load_object(text.strip(), _FORMAT, {"objects": dict})
+        value = canonical.load_object(text.translate(None, b" \t\r\n>`"), _FORMAT, {"objects": dict})
         return {name: canonical.decode(text) for name, text in value["objects"].items()}
     except FormatError as error:
         raise FormatError(f"{path}: no whole recovery request or approval ({error}); have it sent again") from error
 
 
-class CarriedVault(Vault):
-    """The objects of a request file, as the vault that the agent does not reach."""
+def open_request(path: object, writable: bool) -> CarriedVault:
+    """The vault of a request file; raises OptionError if the path names none."""
+    if not isinstance(path, str) or not os.path.isabs(path) or not path.endswith(REQUEST):
+        raise OptionError(
+            "vault.path (keyops_request_file of the playbook): give the absolute path of the file that was sent to "
+            f"you, NAME{REQUEST}"
+        )
+    objects, answer = load(path), path[: -len(REQUEST)] + APPROVAL
+    approvals = load(answer) if os.path.lexists(answer) else {}
 
-    def __init__(self, path: object, writable: bool) -> None:
-        """
-        Raises:
-            OptionError: the path names no request file.
-        """
-        if not isinstance(path, str) or not os.path.isabs(path) or not path.endswith(REQUEST):
-            raise OptionError(
-                "vault.path (keyops_request_file of the playbook): give the absolute path of the file that was sent to "
-                f"you, NAME{REQUEST}"
-            )
-        self._objects, self._writable = load(path), writable
-        self._answer = path[: -len(REQUEST)] + APPROVAL
-        self._approvals = load(self._answer) if os.path.lexists(self._answer) else {}
-        self._objects.update(self._approvals)
+    def save(new: dict[str, bytes]) -> None:
+        if not writable:
+            raise VaultReadOnly("nothing is written in check mode")
+        if new := {name: content for name, content in new.items() if name.startswith("approvals/")}:
+            approvals.update(new)
+            _files.replace(_files.NewFile(answer, dump(approvals)))
+
+    return CarriedVault({**objects, **approvals}, save)
+
+
+class CarriedVault(Vault):
+    """The objects of a request file or a letter as a vault. ``on_create`` gets the agent's new statements."""
+
+    place = "request_file in memory"
+
+    def __init__(self, objects: dict[str, bytes], on_create: Callable[[dict[str, bytes]], None]) -> None:
+        self._objects, self._on_create = objects, on_create
+        self._last_event = max((path for path in objects if path.startswith("events/")), default="")
 
     def close(self) -> None:
         return
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        if not self._writable:
-            raise VaultReadOnly("nothing is written in check mode")
         new = {path: content for path, content in objects.items() if path not in self._objects}
-        approvals = {path: content for path, content in new.items() if path.startswith("approvals/")}
-        if approvals:
-            self._approvals.update(approvals)
-            _files.replace(_files.NewFile(self._answer, dump(self._approvals)))
+        self._on_create({path: content for path, content in new.items() if path.startswith(AGENTS_PREFIXES)})
         self._objects.update(new)
         return frozenset(new)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
         # The log is known by its last event, which the request came with: all numbers before it are taken.
-        last = max((path for path in self._objects if path.startswith("events/")), default="")
         return frozenset(
-            path for path in paths if path in self._objects or (path.startswith("events/") and path <= last)
+            path for path in paths if path in self._objects or (path.startswith("events/") and path <= self._last_event)
         )
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
@@ -99,3 +106,44 @@ class CarriedVault(Vault):
 
     def _destroy(self, paths: Paths) -> None:
         raise VaultReadOnly("nothing is destroyed in a carried request")
+
+
+class RememberingVault(Vault):
+    """A vault that is asked once for each object, however many agents get it.
+
+    Attributes:
+        objects: what was read since somebody emptied it.
+    """
+
+    def __init__(self, vault: Vault) -> None:
+        self._vault = vault
+        #: By path, the content; None where there is no object.
+        self._contents: dict[str, bytes | None] = {}
+        self._existing: dict[str, bool] = {}
+        self.objects: dict[str, bytes] = {}
+
+    def close(self) -> None:
+        return
+
+    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        raise AssertionError("nothing is written while a request is read")
+
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        new = [path for path in paths if path not in self._existing]
+        existing = self._vault.exists(new)
+        self._existing.update({path: path in existing for path in new})
+        return frozenset(path for path in paths if self._existing[path])
+
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        new = [path for path in paths if path not in self._contents]
+        contents = self._vault.read(new)
+        self._contents.update({path: contents.get(path) for path in new})
+        known = {path: content for path in paths if (content := self._contents[path]) is not None}
+        self.objects.update(known)
+        return known
+
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        return self._vault.list(prefix, after, limit)
+
+    def _destroy(self, paths: Paths) -> None:
+        raise AssertionError("nothing is destroyed while a request is read")

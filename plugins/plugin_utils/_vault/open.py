@@ -55,9 +55,9 @@ def open_vault(options: Mapping[str, object] | None, check_mode: bool = False, m
 
 
 def _open_carried(options: Mapping[str, object], check_mode: bool) -> Vault:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import open_request
 
-    return CarriedVault(options.get("path"), writable=not check_mode)
+    return open_request(options.get("path"), writable=not check_mode)
 
 
 def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:

@@ -13,17 +13,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 class PredictedVault(Vault):
-    """Reads ``objects`` as if the vault had them."""
+    """Reads ``objects`` as if the vault had them, and creates more in memory."""
 
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
         self.place = vault.place
-        self._vault, self._objects = vault, objects
+        self._vault, self._objects = vault, dict(objects)
 
     def close(self) -> None:
         """The vault is closed by who has opened it."""
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        raise VaultReadOnly("nothing is created in check mode")
+        # The name of a destroyed object stays taken, and only a listing has it.
+        taken = {name for prefix in {path.rpartition("/")[0] for path in objects} for name in self.list(f"{prefix}/")}
+        self._objects.update({path: objects[path] for path in objects.keys() - taken})
+        return frozenset(objects.keys() - taken)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
         return self._vault.exists(paths) | (self._objects.keys() & paths)

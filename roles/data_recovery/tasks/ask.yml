@@ -31,7 +31,8 @@
     __keyops_data_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_data_owner }}"
-      - Give both to the agents by telephone, ticket or in a meeting; each compares them before approving.
+      - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
+      - Run the playbook agents for the letters, and tell the agents the code by telephone or in a meeting.
       - "{{ __keyops_data_next }}"
     __keyops_data_absent: "{{ __keyops_data_looked.results | rejectattr('stat.exists') | map(attribute='item') }}"
     __keyops_data_next: >-

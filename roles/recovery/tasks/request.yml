@@ -59,13 +59,13 @@
     msg:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_key_owner }}"
+      - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - "ID file:    {{ keyops_request.id_file | default('(none)') }}"
-      - Give the ID and the owner to the agents by telephone, ticket or in a meeting; each compares them before approving.
+      - Tell the agents the code by telephone or in a meeting (for the playbook approve, the ID and the owner).
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the agents of today cannot open the keys: ') | list) | join('; ')
-        or ('Agents read the request from the vault.' if keyops_vault.backend | default('sqlite') == 'openbao'
+        or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'
         else 'The files for the agents come into ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
-        else 'An agent whose machine does not have the file of the vault needs one for this request: run the same command '
-        ~ 'again with -e keyops_agent_files=FOLDER, and send each agent theirs.') }}"
+        else 'Run the playbook agents: it writes their letters.') }}"
   vars:
     __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"

@@ -21,9 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import keys_to_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge, judge_declared
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings

@@ -25,9 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive.exa
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
 

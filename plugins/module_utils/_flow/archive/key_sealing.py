@@ -19,8 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive.exa
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import SealedKey

@@ -28,13 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import pers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import agent_trial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import KEY_FILE_LIMIT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_signature,
     identity,
     pem,
     reference,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
 

@@ -20,8 +20,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 
 #: Behind the path of a certificate, where tasks of the user's own put what their issuer gave.
 HANDED_OVER = ".issued"

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_places
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt.source_work import Work
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import lock_folder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 #: Seconds to wait for another run. It may take hours, so whoever waits gets an error instead.
 PATIENCE = 60.0

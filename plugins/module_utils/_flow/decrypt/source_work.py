@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_sources, single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt.data_places import Places
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt.data_report import Report
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 _SINGLES = ("message", "cms")
 #: Sources that are one file each: so many are decrypted together, and so many bytes of them are written together.

@@ -49,9 +49,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export.expo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export.export_sources import Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import choose_next_protection, load_sound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 
 _MEDIA_TYPES = {"pkcs12": "application/x-pkcs12", "pkcs8": "application/pkcs8-encrypted"}
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 
 
 def run(task: HostTask) -> FlowResult:

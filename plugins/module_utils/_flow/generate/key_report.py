@@ -14,8 +14,8 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.key_plan import Decision, ExistingKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import NEW_MODE, choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult
 
 #: What the result calls that which was decided.
 _WORDS = {

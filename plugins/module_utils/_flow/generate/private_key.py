@@ -35,8 +35,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.ke
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.keys_in_files import Files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 
 
 def run(task: HostTask) -> FlowResult:

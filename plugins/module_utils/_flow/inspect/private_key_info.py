@@ -28,9 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import KEY_FILE_LIMIT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader, is_encrypted
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     eligibility,
     evidence_gathering,

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names, record, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests

@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import pers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import lock_folder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
     key_id_of_private_key,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     check_signs,

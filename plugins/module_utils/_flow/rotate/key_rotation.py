@@ -55,9 +55,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate impo
     rotation_relay,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files as names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 
 
 @dataclass(frozen=True)

@@ -37,8 +37,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open
     OpenTokens,
     named,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,

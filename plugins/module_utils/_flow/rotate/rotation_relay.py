@@ -18,7 +18,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_certificates, rotation_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 
 def run_step(step: Callable[[HostTask, str], FlowResult], task: HostTask) -> FlowResult:

@@ -11,7 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.sha
     read_layer_certificate,
     read_successor,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
@@ -32,7 +31,7 @@ def read(params: dict) -> tuple[Successor | NewGroup, dict[str, bytes]]:
     if params["lost"] is not None or params["successor"] is not None:
         raise OptionError("new_group: replaces the whole group; leave out lost and successor")
     try:
-        (group,) = parse_groups([params["new_group"]], params["minimum_threshold"], times.now())
+        (group,) = parse_groups([params["new_group"]], params["minimum_threshold"], None)
     except RecoveryGroupError as error:
         raise RecoveryGroupError(f"new_group: {error}") from error
     prover_id = next((agent.agent_id for agent in group.agents if agent.name == params["prover"]), "")

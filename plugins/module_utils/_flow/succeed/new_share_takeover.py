@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.outgoing_shares import OutgoingShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
     handed_shares,
@@ -39,7 +40,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
     successions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text

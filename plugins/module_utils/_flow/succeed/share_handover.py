@@ -14,9 +14,9 @@ import contextlib
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import read_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import sign_handover
@@ -70,17 +70,17 @@ def read_layer_certificate(option: dict) -> bytes:
 
     post_quantum_keys.import_library()
     where = "successor: post_quantum_certificate"
-    return post_quantum_layer.read_certificate(option["post_quantum_certificate"], where, times.now())
+    return post_quantum_layer.read_certificate(option["post_quantum_certificate"], where, None)
 
 
 def read_successor(option: dict) -> Successor:
-    """The agent of the option ``successor``, whose certificates must be good for that today.
+    """The agent of the option ``successor``, whose certificates must be suitable, but may have expired.
 
     Raises:
         OptionError: one is not.
     """
     try:
-        agent = read_agent("successor", option, times.now())
+        agent = read_agent("successor", option, None)
     except FormatError as error:
         raise OptionError(str(error)) from error
     return Successor(agent.name, agent.encryption_certificate, agent.signing_certificate, agent.wrapping_certificate)

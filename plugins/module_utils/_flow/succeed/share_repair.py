@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
     handed_shares,
     new_shares,
@@ -37,7 +38,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
     successions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share

@@ -33,8 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.tokens.open
     named,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_moment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import explain_unwritten

@@ -26,7 +26,7 @@ from mail_forms import Post, Sent
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import whole_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 
 
 @pytest.fixture(scope="module")

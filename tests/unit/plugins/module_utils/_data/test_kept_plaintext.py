@@ -15,7 +15,7 @@ import pytest
 from encrypted_mail import Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 
 
 @pytest.fixture(name="people", scope="module")

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 
 _PLAIN = Mail("lunch", "at noon", (("menu.txt", "text/plain", b"soup"),))
 

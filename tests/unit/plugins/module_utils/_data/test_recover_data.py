@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt imp
     data_report,
     single_outputs,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 
 class Scene:

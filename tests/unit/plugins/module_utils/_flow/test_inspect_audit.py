@@ -12,8 +12,8 @@ from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import private_key_info
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 
 _SEARCH = {name: option.get("default") for name, option in ARGUMENT_SPEC["search"]["options"].items()}

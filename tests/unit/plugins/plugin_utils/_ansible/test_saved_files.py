@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify imp
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export import key_export as export
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import private_key_info as inspect
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_certificates as agent_certificates_module
 from ansible_collections.keyops.lifecycle.plugins.modules import key_export as key_export_module
 from ansible_collections.keyops.lifecycle.plugins.modules import private_key_info as private_key_info_module

@@ -39,8 +39,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery as host_flow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery_info, single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import RecoveredData
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records

@@ -81,7 +81,7 @@ def test_all_agents_are_replaced_after_a_host_was_dropped(firm):
     firm.archive("mail1")
     assert list_findings(firm) == [("KL038", "critical", "mail2"), ("KL039", "info", "mail2")]
     status = firm.read_status()
-    assert status["not_recoverable"] == 1 and "lifecycle.hand_over" in status["status"]["next"][0]["command"]
+    assert status["not_recoverable"] == 1 and "lifecycle.agents" in status["status"]["next"][0]["command"]
     assert read_row(firm)["recoverable"] and read_row(firm)["former_quorum"] == ["anna", "ben", "carl"]
     assert 'keyops_audit_recoverability{state="not_recoverable"} 1' in audit_metrics.render_metrics(audit(firm))
     for leaving, successor in (("anna", "dora"), ("ben", "emil"), ("carl", "nina")):

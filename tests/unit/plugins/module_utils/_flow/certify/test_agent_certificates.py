@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import agent_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 ALGORITHMS = {
     "ec": ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"],

@@ -15,11 +15,11 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import csr
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
 
 OPTIONS = {
     **{"usage": None, "passphrase": None, "subject": {"CN": "user"}, "subject_alt_name": [], "extended_key_usage": []},

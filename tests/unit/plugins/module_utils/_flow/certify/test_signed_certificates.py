@@ -20,7 +20,7 @@ from cryptography import x509
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import signed_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 
 SERVER = ("keyUsage=critical,digitalSignature", "extendedKeyUsage=serverAuth", "subjectAltName=DNS:web.example.com")
 AS_SERVER = ("-purpose", "sslserver", "-verify_hostname", "web.example.com")

@@ -15,8 +15,8 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import private_key_info
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
 
 SEARCH = {"recursive": True, "exclude": [], "one_file_system": True, "max_files": 1000, "max_seconds": 60}

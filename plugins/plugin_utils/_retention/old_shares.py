@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Shares without a post-quantum layer that nobody needs any more.
+"""Shares that nobody needs: those without a post-quantum layer (``protect``), or all replaced ones (``retire``).
 
 Nobody but its agent can see that a share with the layer opens: what is inside is ciphertext. So a share goes only when
 its own agent has approved the decision, which its machine signs after it has opened them all. An old share goes when
@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roste
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages, layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import (
     ReplacedShares,
+    find_stored,
     list_shares,
     name_digest,
     path_of,
@@ -49,8 +50,8 @@ class Batch(NamedTuple):
     what: str
 
 
-class BareShares:
-    """Finds what one decision with the purpose ``protect`` condemns. It destroys nothing itself.
+class OldShares:
+    """Finds what one decision with the purpose ``protect`` or ``retire`` condemns. It destroys nothing itself.
 
     Attributes:
         gone: paths that were destroyed; in check mode, those that would be.
@@ -65,6 +66,7 @@ class BareShares:
         self.silent: set[str] = set()
         self.absent: set[str] = set()
         self._vault, self._decision_id, self._decision, self._groups = vault, decision_id, decision, recovery_groups
+        self._retires = decision.purpose == "retire"
         self._replaced = ReplacedShares(vault)
         self._approved: set[str] = set()
         self._changed: set[str] = set()
@@ -106,7 +108,9 @@ class BareShares:
             for names, playbook in ((self.absent, "approve_decision"), (self.unproven, "prove"))
             if names
         ]
-        rows = [{**row, "missing": "" if row["state"] == "protected" else "; ".join(steps)} for row in rows]
+        rows = [
+            {**row, "missing": "" if row["state"] in ("protected", "retired") else "; ".join(steps)} for row in rows
+        ]
         return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": warnings}
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
@@ -127,6 +131,9 @@ class BareShares:
         for revision in (revision for revisions in known.values() for revision in revisions):
             self._taken.update(handed_messages.list_taken(revision, replaced.keys()))
         self._unseen.update(self._find_unseen(approved, poll, named))
+        if self._retires:
+            going = vault.exists(stored_shares.list_names(replaced))
+            return Batch(going, {replaced[stored_shares.name_plainly(path)] for path in going}, "replaced shares")
         own = self._find_own(approved, poll, named)
         existing = vault.exists(replaced)
         bare = {**own, **{path: key_id for path, key_id in replaced.items() if path in existing}}
@@ -134,7 +141,7 @@ class BareShares:
 
     def _find_messages(self) -> Batch:
         """The statements of which nobody needs a share any more."""
-        handed = handed_messages.read(self._vault)
+        handed = handed_messages.read(self._vault, self._retires)
         needed = {key_id for each in handed.values() for key_id, *dummy in each.seats - self._taken}
         needed -= destroyed_archives.find(self._vault, needed)
         going = {
@@ -142,13 +149,22 @@ class BareShares:
             for path, each in handed.items()
             if not any(seat[0] in needed for seat in each.seats - self._taken) and not each.copies & self._unseen
         }
-        return Batch(going.keys(), set[str]().union(*going.values()), "handed over without a post-quantum layer")
+        return Batch(
+            going.keys(),
+            set[str]().union(*going.values()),
+            "handed over" if self._retires else "handed over without a post-quantum layer",
+        )
 
     def _judge(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[dict]:
         """A row for each of these keys."""
-        sound = current_revisions.read_revisions(self._vault, [target.key_id for target in page])[0]
-        lying_open = coverage.find_open(sound, self.gone)
-        states = {True: "not protected", False: "protected"}
+        sound, present = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
+        if self._retires:
+            left = self._vault.exists(stored_shares.list_names(self._replaced.find(sound, present))) - self.gone
+            lying_open = {key_id for key_id in sound if left & stored_shares.list_names(list_shares(sound[key_id]))}
+        else:
+            lying_open = set(coverage.find_open(sound, self.gone))
+        done = "retired" if self._retires else "protected"
+        states = {True: f"not {done}", False: done}
         return [
             {
                 **{"key_id": target.key_id, "key_owner": target.key_owner, "changed": target.key_id in self._changed},
@@ -179,8 +195,7 @@ class BareShares:
         }
         heirs = {heir for some in replaced.values() for each in some for heir in each.agents}
         opening = {heir for heir in heirs if heir.share in named and has_voted(heir, poll)}
-        bare = stored_shares.find_without_layer(self._vault, map(path_of, opening))
-        opening = {heir for heir in opening if path_of(heir) not in bare}
+        opening = find_stored(self._vault, opening, self._retires)
         able = opening - self._find_unproven(opening)
         going = {path for path, some in replaced.items() if all(each.are_enough(able.__contains__) for each in some)}
         for path in replaced.keys() - going:

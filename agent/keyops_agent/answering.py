@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Reads a letter, and does its step with the entry file and the flow that the playbooks use."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import socket
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+    Letter,
+    LetterAnswer,
+    hash_contents,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from keyops_agent.directory import AgentDirectory, fill_defaults, read_yaml
+from keyops_agent.questions import Question
+
+_PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
+#: By module, the directories of its entry file and of its flow.
+_PARTS = {
+    "recovery_approval": ("_approvals", "recover"),
+    "decision_approval": ("_approvals", "decide"),
+    "freeze_lift": ("_approvals", "recover"),
+    "agent_proof": ("_membership", "prove"),
+    "share_handover": ("_membership", "succeed"),
+    "share_repair": ("_membership", "succeed"),
+    "share_takeover": ("_membership", "succeed"),
+}
+
+
+def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
+    """The letter and its objects as a vault; ``signed`` gets the statements that are created there."""
+    try:
+        message = armour.join([part for path in files for part in armour.read_parts(armour.LETTER, path)])
+        letter = Letter.parse(message.header)
+        if letter.contents != hash_contents(message.objects):
+            raise FormatError("it is damaged: its contents were changed. Tell the officer")
+    except FormatError as error:
+        raise type(error)(f"{', '.join(files)}: {error}") from error
+    return letter, CarriedVault(message.objects, signed.update)
+
+
+def open_server(path: Path) -> Vault:
+    """The vault of ``keyops_vault`` in a YAML file."""
+    # Not at the top: an agent with files loads no HTTP client.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+    spec: Any = _options.VAULT["vault"]["options"]
+    options = read_yaml(path).get("keyops_vault")
+    if not isinstance(options, dict):
+        raise OptionError(f"name the file of a letter; or, for a vault server, put keyops_vault into {path}")
+    for name in sorted(map(str, options.keys() - spec.keys())):
+        raise OptionError(f"{path}: keyops_vault has an unknown option{suggest(name, spec)}")
+    files = {name: os.path.expanduser(str(text)) for name, text in options.items() if spec[name]["type"] == "path"}
+    return open_vault(fill_defaults(spec, {**options, **files}), make=False)
+
+
+def carry_out(vault: Vault, question: Question, options: dict, on_rows: Callable[[int], None]) -> dict:
+    """The module's result; ``on_rows`` is told how many shares each call has handled."""
+    subject, journey = _PARTS[question.module]
+    entry = importlib.import_module(f"{_PLUGINS}.plugin_utils.{subject}.{question.module}")
+    flow = importlib.import_module(f"{_PLUGINS}.module_utils._flow.{journey}.{question.module}")
+    params = {**options, **question.options}
+
+    def call(step: str | None, relay: object = None) -> HostReply:
+        try:
+            done = flow.run(HostTask(params, False, step, relay))
+        except KeyopsError as error:
+            raise HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__}) from error
+        on_rows(len(done.results))
+        raw = {**done.extra, "changed": done.changed, "results": done.results, "warnings": done.warnings}
+        return HostReply(done.changed, done.results, done.relay, raw)
+
+    actor = f"{params['agent']}@{socket.gethostname()}"
+    return entry.run(ControllerTask(params, vault, False, "localhost", actor, call, transport="local"))
+
+
+def explain_failure(result: dict) -> str:
+    """What a step has left undone; empty if nothing."""
+    rows = result.get("results", ())
+    if result.get("failed"):
+        problems = [text for row in rows for text in (row.get("problem"), *row.get("problems", ())) if text]
+        return f"{len(problems)} share(s), such as: {problems[0]}" if problems else str(result["msg"])
+    if result.get("opened", len(rows)) < len(rows):
+        return f"only {result['opened']} of {len(rows)} shares could be decrypted"
+    return "; ".join(result.get("unreleased", ()))
+
+
+def sign_answer(own: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: dict) -> bytes:
+    """The envelope of the answer."""
+    text, now = names.show(" ".join(reason.split()))[:500].strip(), times.write_time(times.now())
+    answer = LetterAnswer(letter.make_id(), outcome, text, now, hash_contents(signed), own.read_certificate("signing"))
+    return answer.sign(key)

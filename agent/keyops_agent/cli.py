@@ -1,0 +1,275 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The commands (docs/for-agents.md). Exit status 0 means done."""
+
+from __future__ import annotations
+
+import os
+import re
+import resource
+from pathlib import Path
+from typing import Any
+
+import click
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AgentUnknown,
+    FileError,
+    KeyopsError,
+    ObjectNotFound,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.personal_keys import KeyRing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+    DECLINED,
+    DONE,
+    FAILED,
+    STEPS,
+    Letter,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from keyops_agent import answering, dialogue, directory, passphrases
+from keyops_agent.dialogue import say
+from keyops_agent.directory import KINDS, AgentDirectory
+from keyops_agent.questions import read_question
+
+_PATH = click.Path(resolve_path=True, path_type=Path)
+_ALGORITHMS = {"encryption": "rsa-3072", "signing": "ec-p256", "wrapping": "rsa-3072"}
+_directory_option = click.option(
+    "--dir", "chosen", type=_PATH, envvar="KEYOPS_AGENT_DIR", help="Your agent directory. [default: ~/keyops/NAME]"
+)
+_days_option = click.option(
+    "--days", type=click.IntRange(1, 36500), default=1095, show_default=True, help="Validity period."
+)
+
+
+class _Commands(click.Group):
+    def invoke(self, ctx: click.Context) -> object:
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        try:
+            return super().invoke(ctx)
+        except (KeyopsError, OSError) as error:
+            raise click.ClickException(show(str(error))) from None
+
+
+@click.group(cls=_Commands)
+@click.version_option(package_name="keyops-agent")
+def main() -> None:
+    """Act as a recovery agent of a keyops.lifecycle archive."""
+
+
+def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
+    found = directory.list_own(chosen)
+    for own in filter(passphrases.settle, found):
+        say(f"An interrupted change of the passphrase in {own.path} is now complete: use the new one.")
+    return found
+
+
+def _choose_directory(chosen: Path | None) -> AgentDirectory:
+    own, *others = found = _list_directories(chosen)
+    if others:
+        raise OptionError(f"choose a directory with --dir: {', '.join(str(each.path) for each in found)}")
+    return own
+
+
+@main.command()
+@click.argument("letter", nargs=-1)
+@_directory_option
+@click.option("--decline", metavar="REASON", help="Decline, with a reason for the officer.")
+@click.option("--allow-file", is_flag=True, help="Allow a key from a hardware token to be recovered into a file.")
+@click.option("--output", type=_PATH, help="Directory for the reply. [default: that of the letter]")
+@click.option(
+    "--vault", "login", type=_PATH, help="File with your keyops_vault. [default: vault.yml in your directory]"
+)
+def answer(
+    letter: tuple[str, ...], chosen: Path | None, output: Path | None, login: Path | None, **wishes: Any
+) -> None:
+    """Answer a letter: its file, or the files of all its parts.
+
+    Without LETTER, list the letters on the vault server; LETTER is then an ID from that list.
+    """
+    if wishes["decline"] is not None:
+        check_reason(wishes["decline"].strip())
+    if not letter or (re.fullmatch("[0-9a-f]{12}", letter[0]) and not os.path.exists(letter[0])):
+        own = _choose_directory(chosen)
+        with answering.open_server(login or own.path / "vault.yml") as vault:
+            failure = _answer_on_server(own, vault, "".join(letter), wishes)
+    else:
+        files = [os.path.realpath(path) for path in letter]
+        failure = _answer_file(_list_directories(chosen), files, output or Path(files[0]).parent, wishes)
+    if failure:
+        raise click.ClickException(show(f"not everything was done, and your answer says so: {failure}"))
+
+
+def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, wishes: dict) -> str:
+    signed: dict[str, bytes] = {}
+    letter, vault = answering.read_letter(files, signed)
+    own = next((each for each in directories if each.ids == (letter.to.agent_id, letter.to.signer_id)), None)
+    if own is None:
+        here = ", ".join(f"{each.name} in {each.path}" for each in directories)
+        raise AgentUnknown(f"this letter is misaddressed: it is for {letter.to.name}, with other keys than {here}")
+    path = str(output / f"{letter.make_file_name()}.reply")
+    if not os.access(output, os.W_OK) or not output.is_dir():
+        raise FileError(f"the reply cannot be written to {output}; name a directory with --output")
+    if next(output.glob(f"{letter.make_file_name()}.reply*.txt"), None):
+        say("You have answered this letter before. A new reply replaces that file.")
+    envelope, failure = _converse(own, vault, letter, signed, **wishes)
+    greeting = f"Reply of {own.name}. Save this text in the inbox, and run the playbook agents."
+    written = armour.write(armour.REPLY, armour.Message(envelope, signed), path, greeting)
+    say(*(f"Send to the officer: {name}" for name in written), "Delete the letter and the reply once it has arrived.")
+    return failure
+
+
+def _answer_on_server(own: AgentDirectory, vault: Vault, wanted: str, wishes: dict) -> str:
+    waiting = [
+        sent for sent in mailbox.read_open(vault) if (sent.letter.to.agent_id, sent.letter.to.signer_id) == own.ids
+    ]
+    if not wanted and wishes["decline"] is None:
+        say(*(f"{sent.letter_id[:12]}  {mailbox.write_line(sent.describe())}" for sent in waiting))
+        say("Answer one with: keyops-agent answer ID" if waiting else "No letter is waiting for you.")
+        return ""
+    letter = next((sent.letter for sent in waiting if sent.letter_id[:12] == wanted), None)
+    if letter is None:
+        raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
+    envelope, failure = _converse(own, vault, letter, {}, **wishes)
+    mailbox.add_answer(vault, letter, envelope)
+    say("Your answer is on the vault server. Tell the officer.")
+    return failure
+
+
+def _converse(
+    own: AgentDirectory, vault: Vault, letter: Letter, signed: dict, decline: str | None, allow_file: bool
+) -> tuple[bytes, str]:
+    """The signed answer, and what was left undone."""
+    say(f"Letter of {letter.created[:10]} for {letter.to.name}.")
+    with KeyRing() as ring:
+        if decline:
+            say(f"You decline to {STEPS[letter.step.name].replace('their', 'your')}.")
+            dialogue.unlock(own, ring)
+            return answering.sign_answer(own, ring.keys["signing_key"], letter, DECLINED, decline, {}), ""
+        question = read_question(vault, letter)
+        say(*question.lines)
+        if question.codes:
+            say("To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON")
+        for caller, digest in question.codes:
+            dialogue.require_code(caller, digest)
+        options = {**dialogue.unlock(own, ring), "agent": letter.to.name, "allow_file": allow_file}
+        try:
+            with dialogue.counting() as count:
+                result = answering.carry_out(vault, question, options, count)
+        except HostFailed as error:
+            if not signed:  # otherwise a failed proof must reach the officer
+                raise
+            result = error.result
+        say(*(f"Warning: {text}" for text in result.get("warnings", ())[:3]))
+        failure = answering.explain_failure(result)
+        outcome = FAILED if failure else DONE
+        return answering.sign_answer(own, ring.keys["signing_key"], letter, outcome, failure, signed), failure
+
+
+@main.command()
+@click.argument("name")
+@_directory_option
+@_days_option
+@click.option(
+    "--key",
+    "keys",
+    type=(click.Choice(list(KINDS)), str),
+    multiple=True,
+    metavar="KIND URI",
+    help=f"A key on a smart card, or '' for none. KIND is one of {', '.join(KINDS)}.",
+)
+@click.option(
+    "--algorithm",
+    "algorithms",
+    type=(click.Choice(list(_ALGORITHMS)), click.Choice(_options.ALGORITHMS)),
+    multiple=True,
+    metavar="KIND NAME",
+    help="For example: encryption ec-p256.",
+)
+@click.option("--accept-finding", "findings", multiple=True, help="A weakness of the card that you accept.")
+def enrol(name: str, chosen: Path | None, days: int, keys: tuple, algorithms: tuple, findings: tuple) -> None:
+    """Generate your keys, and the public file for the officer. Existing keys are kept."""
+    from keyops_agent import enrolment  # not at the top: answering loads none of it
+
+    check_name(name, "NAME", longest=50)
+    path = chosen or Path.home().resolve() / "keyops" / re.sub(r"^\.|/", "_", name)
+    noted = {
+        key.removeprefix("keyops_agent_"): value for key, value in directory.read_yaml(path / "places.yml").items()
+    }
+    where = {kind: noted.get(f"{kind}_key", str(path / f"{stem}.key")) for kind, stem in KINDS.items()} | dict(keys)
+    if not (where["encryption"] and where["signing"]) or reference.is_token(where["post_quantum"]):
+        raise OptionError("--key: an agent needs an encryption and a signing key, and no card holds a post-quantum key")
+    own = AgentDirectory(path, name, {kind: key for kind, key in where.items() if key})
+    if (path / "agent.yml").exists() and (earlier := _choose_directory(path).name) != name:
+        raise OptionError(f"{earlier} has enrolled in {path}; name another directory with --dir")
+    is_new = own.key_files and not any(map(os.path.exists, own.key_files))
+    pin = dialogue.ask_pin(own)
+    options = own.make_key_options(dialogue.ask_new_passphrase() if is_new else dialogue.ask_passphrase(own), pin)
+    if not all(os.path.exists(own.locate(kind, "pem")) for kind in own.keys if kind != "post_quantum"):
+        defaults = {kind: noted.get(f"{kind}_algorithm", default) for kind, default in _ALGORITHMS.items()}
+        enrolment.generate_keys(own, options, defaults | dict(algorithms), findings)
+    with KeyRing() as ring:
+        enrolment.certify(own, {**options, "key_ring": ring}, days)
+    say(f"Send to the officer: {enrolment.write_public_file(own)}", "Keep the other files there, and back them up.")
+    _say_code(own)
+
+
+@main.command()
+@_directory_option
+@_days_option
+def renew(chosen: Path | None, days: int) -> None:
+    """Issue new certificates for the same keys."""
+    from keyops_agent import enrolment
+
+    own = _choose_directory(chosen)
+    with KeyRing() as ring:
+        options = dialogue.unlock(own, ring)
+        enrolment.check_keys(own, options)
+        enrolment.renew(own, options, days)
+    say(f"Send to the officer: {enrolment.write_public_file(own)}", "Your keys and your code are the same.")
+
+
+@main.command()
+@_directory_option
+def passphrase(chosen: Path | None) -> None:
+    """Change the passphrase of all your key files."""
+    own = _choose_directory(chosen)
+    if not own.key_files:
+        raise OptionError("all your keys are on a card; change its PIN with the card's own tool")
+    passphrases.change(own, dialogue.ask_passphrase(own), dialogue.ask_new_passphrase())
+    say(f"The passphrase of {len(own.key_files)} key file(s) is changed. Backups keep the old one.")
+
+
+@main.command()
+@_directory_option
+def check(chosen: Path | None) -> None:
+    """Test your keys, and show the code that other agents ask you for."""
+    from keyops_agent import enrolment
+
+    own = _choose_directory(chosen)
+    with KeyRing() as ring:
+        enrolment.check_keys(own, dialogue.unlock(own, ring))
+    expires = min(read_not_after(own.read_certificate(kind)) for kind in own.keys)
+    say(
+        f"The {len(own.keys)} keys of {own.name} work. Agent ID: {own.ids[0]}",
+        f"Certificates: until {expires:%Y-%m-%d}",
+    )
+    _say_code(own)
+    if expires <= times.now():
+        raise click.ClickException("your certificates have expired; run keyops-agent renew")
+
+
+def _say_code(own: AgentDirectory) -> None:
+    say(f"Your code, for agents who call you: {spoken_code.write(spoken_code.hash_agent(*own.ids))}")

@@ -1,0 +1,129 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The terminal. Texts from letters are escaped; secrets are typed, never arguments or environment."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+import click
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FormatError,
+    KeyUnreadable,
+    OptionError,
+    RequestMismatch,
+    WrongPassphrase,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.personal_keys import KeyRing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from keyops_agent.directory import AgentDirectory, needs_pin
+
+_TRIES, _SHORTEST, _LONGEST_LINE = 3, 8, 1000
+
+
+def say(*lines: str) -> None:
+    """Print, with nothing in it that a terminal acts on."""
+    for line in lines:
+        click.echo(show(line[:_LONGEST_LINE]))
+
+
+def ask(question: str, is_secret: bool = False) -> str:
+    """One line from the terminal, or from standard input if that is no terminal."""
+    if sys.stdin.isatty():
+        return click.prompt(show(question), hide_input=is_secret, default="", show_default=False)
+    say(f"{question}:")
+    if not (line := sys.stdin.readline()):
+        raise click.ClickException("no input; run this in a terminal")
+    return line.rstrip("\r\n")
+
+
+def require_code(caller: str, digest: str) -> None:
+    """Raise unless the agent types the code of this digest. Only a typing error may be corrected."""
+    for _try in range(_TRIES):
+        try:
+            typed = spoken_code.read(ask(f"Code from {caller}"))
+        except FormatError as error:
+            say(f"Try again: {error}.")
+            continue
+        if typed == spoken_code.write(digest):
+            return
+        raise RequestMismatch(
+            f"this letter does not match the code from {caller}. It is an old one, or it was tampered with. Nothing "
+            "was signed; tell the officer"
+        )
+    raise RequestMismatch("no valid code was typed; nothing was signed")
+
+
+def ask_new_passphrase() -> str:
+    """Twice."""
+    for _try in range(_TRIES):
+        typed = ask("New passphrase", is_secret=True)
+        if len(typed) < _SHORTEST or typed != typed.strip():
+            say(f"It needs at least {_SHORTEST} characters, and no space at either end.")
+        elif typed == ask("New passphrase again", is_secret=True):
+            return typed
+        else:
+            say("The two differ.")
+    raise OptionError("no passphrase was set")
+
+
+def ask_pin(own: AgentDirectory) -> str | None:
+    """Once: a wrong PIN costs the card a try."""
+    if not any(map(needs_pin, own.keys.values())):
+        return None
+    if not (pin := ask("PIN of your card", is_secret=True)):
+        raise OptionError("no PIN was typed")
+    return pin
+
+
+def ask_passphrase(own: AgentDirectory) -> str | None:
+    """None if no key file is encrypted."""
+    for path in own.key_files:
+        with contextlib.suppress(FileError, KeyUnreadable):  # the step that needs this key reports it
+            if key_file.is_encrypted(_files.read_file(path)):
+                return ask("Passphrase of your keys", is_secret=True)
+    return None
+
+
+def unlock(own: AgentDirectory, ring: KeyRing) -> dict:
+    """The options for the agent's keys, with the signing key and all keys on a card open in the ring."""
+    pin = ask_pin(own)
+    first = [f"{kind}_key" for kind, key in own.keys.items() if kind == "signing" or key not in own.key_files]
+    for _try in range(_TRIES):
+        options = {**own.make_key_options(ask_passphrase(own), pin), "key_ring": ring}
+        try:
+            with personal_keys.opened(options, first):
+                return options
+        except WrongPassphrase:
+            say("Wrong passphrase.")
+    raise WrongPassphrase("the passphrase is wrong. If you have forgotten it, the officer must report you as lost")
+
+
+@contextmanager
+def counting() -> Iterator[Callable[[int], None]]:
+    """Progress in one line of a terminal, which is erased afterwards."""
+    total, is_terminal = 0, sys.stderr.isatty()
+
+    def add(count: int) -> None:
+        nonlocal total
+        total += count
+        if is_terminal:
+            click.echo(f"\rWorking: {total} share(s)", nl=False, err=True)
+
+    add(0)
+    try:
+        yield add
+    finally:
+        if is_terminal:
+            click.echo("\r\033[K", nl=False, err=True)

@@ -1,0 +1,101 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An agent's directory, as the playbook ``enrol`` and ``keyops-agent enrol`` leave it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
+
+#: The keys by their names in options, and the stems of their files.
+KINDS = {"encryption": "encryption", "signing": "signing", "wrapping": "wrapping", "post_quantum": "post-quantum"}
+
+
+@dataclass(frozen=True)
+class AgentDirectory:
+    """``keys`` has the key reference of each kind that the agent has."""
+
+    path: Path
+    name: str
+    keys: Mapping[str, str]
+
+    @property
+    def key_files(self) -> list[str]:
+        """The keys that have a passphrase."""
+        return [key for key in self.keys.values() if not reference.is_token(key)]
+
+    @property
+    def ids(self) -> tuple[str, str]:
+        """Of the encryption key and of the signing key."""
+        encryption, signing = (key_id_of_certificate(self.read_certificate(kind)) for kind in ("encryption", "signing"))
+        return encryption, signing
+
+    def locate(self, kind: str, ending: str) -> str:
+        """The path of a certificate or CSR."""
+        return str(self.path / f"{KINDS[kind]}.{ending}")
+
+    def read_certificate(self, kind: str) -> bytes:
+        """DER, expired or not."""
+        path = self.locate(kind, "pem")
+        return agent_certificate.read_certificate(_files.read_file(path), path, None, loads_key=False)
+
+    def make_key_options(self, passphrase: str | None, pin: str | None) -> dict:
+        """The options of the modules that use an agent's keys."""
+        options: dict = dict.fromkeys(_options.AGENT_KEYS)
+        for kind, key in self.keys.items():
+            options[f"{kind}_key"] = key
+            if needs_pin(key):
+                options[f"{kind}_key_pin"] = pin
+            elif not reference.is_token(key):
+                options[f"{kind}_key_passphrase"] = passphrase
+        return {**options, "agent": self.name}
+
+
+def needs_pin(key: str) -> bool:
+    """Whether a key is on a card, and its URI names no file with the PIN."""
+    return reference.is_token(key) and "pin-source=" not in key
+
+
+def read(path: Path) -> AgentDirectory:
+    """Raises OptionError if nobody has enrolled there."""
+    if not (path / "signing.pem").is_file():
+        raise OptionError(f"no agent has enrolled in {path}; name the directory with --dir, or run keyops-agent enrol")
+    noted, keys = read_yaml(path / "places.yml"), {}
+    for kind, stem in KINDS.items():
+        if (path / f"{stem}.pem").exists():
+            keys[kind] = noted.get(f"keyops_agent_{kind}_key") or str(path / f"{stem}.key")
+    return AgentDirectory(path, str(read_yaml(path / "agent.yml").get("name", path.name)), keys)
+
+
+def list_own(chosen: Path | None) -> list[AgentDirectory]:
+    """The chosen directory, or all below ``~/keyops``: an agent who has enrolled again has several."""
+    home = Path.home() / "keyops"
+    found = [chosen] if chosen else sorted(path.parent for path in home.glob("*/signing.pem"))
+    return [read(path) for path in found or [home]]
+
+
+def read_yaml(path: Path) -> dict:
+    """The mapping in a file; empty if there is no such file."""
+    try:
+        value = yaml.safe_load(path.read_bytes()) if path.exists() else {}
+    except yaml.YAMLError:
+        value = None  # its message quotes the file, which may have a credential
+    if not isinstance(value, dict):
+        raise OptionError(f"{path} is not a plain YAML mapping")
+    return value
+
+
+def fill_defaults(spec: Mapping, values: Mapping) -> dict:
+    """Options with the defaults of an argument spec."""
+    return {**{name: option.get("default") for name, option in spec.items()}, **values}

@@ -1,0 +1,61 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Changes the passphrase of all key files, or of none.
+
+All new files are written first; a marker then commits the change. After a kill, the next command finishes a committed
+change, and discards one that was not.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
+from keyops_agent.directory import AgentDirectory
+
+_MARKER, _NEW = "passphrase-changed", ".new-passphrase"
+
+
+def change(own: AgentDirectory, old: str | None, new: str) -> None:
+    """Raises KeyopsError, before anything is written, if one file does not decrypt."""
+    with _locked(own):
+        files = []
+        for path in own.key_files:
+            content = _files.read_file(path)
+            try:
+                key_file.check_only_key(content)
+                key = pkcs8.compose(key_file.read_parts(content, old))  # with its attributes, which bind its usage
+            except KeyopsError as error:
+                raise type(error)(f"{path}: {error}. Nothing was changed") from error
+            files.append(_files.NewFile(path + _NEW, key_file.serialize_pkcs8(key, new)))
+        _files.replace_all(files)
+        _files.replace(_files.NewFile(str(own.path / _MARKER), b""))
+    settle(own)
+
+
+def settle(own: AgentDirectory) -> bool:
+    """Finish or discard an interrupted change; returns whether one was finished."""
+    with _locked(own):
+        is_committed = (own.path / _MARKER).exists()
+        for path in (path for path in own.key_files if os.path.exists(path + _NEW)):
+            if is_committed:
+                _files.replace(_files.NewFile(path, _files.read_file(path + _NEW)))
+            _files.remove(path + _NEW)
+        if is_committed:
+            _files.remove(str(own.path / _MARKER))
+    return is_committed
+
+
+@contextmanager
+def _locked(own: AgentDirectory) -> Iterator[None]:
+    with open(own.locate("signing", "pem"), "rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield

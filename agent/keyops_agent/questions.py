@@ -1,0 +1,212 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a letter asks, in words that are computed from its records and statements, and which codes confirm it.
+
+Whoever can change a letter can forge its records. So every person who is to get shares is confirmed by a code that
+this person tells the agent, and every request by one from its requester. No code is ever displayed here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import chain
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed import change_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.share_handover import read_successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze, spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import SHARE_PURPOSES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    decision_approval,
+    decisions,
+    stored_requests,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_SHOWN = 4
+_DECISIONS = {
+    "destroy": "DESTROY the archive of {keys}. Nobody can recover them afterwards",
+    "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
+    "protect": "destroy the shares of {keys} that lack the post-quantum layer. Those with it remain",
+    "retire": "destroy the replaced shares of {keys}. Only today's agents can then recover them from this vault",
+}
+
+
+@dataclass(frozen=True)
+class Question:
+    """``options`` are for ``module``, which does the step; ``codes`` has whom to ask, and the digest to expect."""
+
+    module: str
+    options: dict
+    lines: list[str]
+    codes: Sequence[tuple[str, str]] = ()
+
+
+def read_question(vault: Vault, letter: Letter) -> Question:
+    """Raises KeyopsError for a letter that cannot be answered."""
+    return _READERS[letter.step.name](vault, letter.step, letter.to.agent_id)
+
+
+def _list(texts: Iterable[str]) -> str:
+    distinct = sorted(set(texts))
+    return ", ".join(distinct[:_SHOWN]) + (f" and {len(distinct) - _SHOWN} more" if distinct[_SHOWN:] else "")
+
+
+def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
+    request = stored_requests.read_verified(vault, step.subject_id)
+    request_statement.require_open(request, times.now())
+    valid = list(chain.from_iterable(records.read_valid(vault, request.key_ids).values()))
+    requester = request_statement.describe_requester(request.requester_certificate)["subject"]
+    lines = [
+        f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
+        f"Reason: {request.reason}",
+        f"Archived from: {_list(f'{item.host}:{item.place}' for item in valid)}",
+        *([f"Going to: {_list(filter(None, request.places))}"] if any(request.places) else []),
+        "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
+    ]
+    if any(item.wrapping and not request.into_token(item.key_id) for item in valid):
+        lines.append("WARNING: a key from a hardware token would go into a file. That needs --allow-file.")
+    options = {"request_id": step.subject_id, "expected_owner": request.key_owner}
+    return Question("recovery_approval", options, lines, [("the requester", step.subject_id)])
+
+
+def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
+    decision, about = decisions.read(vault, step.subject_id), decision_approval.About("")
+    decision_statement.require_open(decision)
+    for page in decisions.read_targets(vault, decision):
+        about.add(vault, page, decision.purpose)
+    shown = about.show()
+    requester = request_statement.describe_requester(decision.requester_certificate)["subject"]
+    lines = [
+        f"{requester} asks to {_DECISIONS[decision.purpose].format(keys=count_keys(shown['key_count']))}.",
+        f"Reason: {decision.reason}",
+        f"Key owners: {_list(row['key_owner'] for row in shown['key_owners'])}",
+        *([f"Holds: {_list(row['reason'] for row in shown['holds'])}"] if shown["holds"] else []),
+        *([f"Old shares of: {_list(row['name'] for row in shown['former_agents'])}"] if shown["former_agents"] else []),
+        "It takes effect once a quorum has approved. Old backups are not affected.",
+    ]
+    caller = "the officer" if decision.purpose in SHARE_PURPOSES else "the requester"
+    return Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
+
+
+def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
+    contents = freezes.read_contents(vault, [step.key_id])[step.key_id]
+    reasons = (freeze.parse(step.key_id, number, content).reason for number, content in enumerate(contents, 1))
+    valid = records.read_valid(vault, [step.key_id])[step.key_id]
+    lines = [
+        f"The officer asks to unfreeze {_list(f'{item.host}:{item.place} of {item.key_owner}' for item in valid)}.",
+        f"It was frozen because: {_list(reasons)}",
+        f"You would sign this reason: {step.reason}",
+        "Once a quorum has agreed, it can be recovered again. Agree only if it has never been used to sign.",
+    ]
+    options = {"key_id": step.key_id, "freeze_id": step.subject_id, "reason": step.reason}
+    return Question("freeze_lift", options, lines, [("the officer", step.subject_id)])
+
+
+def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
+    lines = [
+        "The officer asks you to prove that your keys still work.",
+        "This machine draws a sample of your shares, decrypts it, and signs the count. No share leaves it.",
+    ]
+    return Question("agent_proof", {"sample": 20}, lines)
+
+
+class _Concerned:
+    """The groups in use that have an agent, or a name; their keys, and their agents by ID."""
+
+    def __init__(self, vault: Vault, agent_id: str, name: str = "") -> None:
+        self._agents: dict[str, RecordedAgent] = {}
+        owners: dict[str, str] = {}
+        groups = set()
+        for valid, present in current_revisions.walk_present(vault):
+            for place, group in handovers.list_groups(present):
+                agents = {agent.agent_id: agent for agent in group.agents}
+                if group.name == name or agent_id in agents:
+                    self._agents.update(agents)
+                    owners[place[0]] = valid[place[0]][-1].key_owner
+                    groups.add(
+                        f"{group.name} ({group.threshold} of {', '.join(sorted(one.name for one in group.agents))})"
+                    )
+        self.lines = [f"Today: {_list(groups)}", f"It concerns {count_keys(len(owners))} of {_list(owners.values())}."]
+
+    def find(self, agent_id: str) -> RecordedAgent:
+        if agent_id not in self._agents:
+            raise AgentUnknown("this letter is stale: its agent is in no record any more. Ask the officer")
+        return self._agents[agent_id]
+
+
+def _confirm(people: Iterable[Any], own_id: str) -> list[tuple[str, str]]:
+    others = (each for each in people if each.agent_id != own_id)
+    return [
+        (one.name, spoken_code.hash_agent(one.agent_id, key_id_of_certificate(one.signing_certificate)))
+        for one in others
+    ]
+
+
+def _warn(agent: Any, own_id: str) -> str:
+    machine = "THIS machine" if agent.agent_id == own_id else f"{agent.name}'s machine"
+    return f"WARNING: while it works, {machine} has enough shares to decrypt every one of these keys."
+
+
+def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
+    option = step.new_agents[0].as_option()
+    old_id = own_id if step.name == "hand_over" else step.subject_id
+    new, concerned = read_successor(option), _Concerned(vault, old_id)
+    old = concerned.find(old_id)
+    if step.name == "take_over":
+        lines = [f"The officer asks you to take over the shares of {old.name}.", *concerned.lines]
+        lines.append("This machine verifies each share. You are then an agent of these keys.")
+        return Question("share_takeover", {"predecessor": old_id, "group": None}, lines)
+    if step.name == "hand_over":
+        lines = [f"The officer asks you to hand your shares over to {new.name}.", *concerned.lines]
+        lines.append(
+            f"{new.name} can then approve in your place. Keep your keys until the officer says it is complete."
+        )
+        return Question("share_handover", {"successor": option}, lines, _confirm([new], own_id))
+    recipient = concerned.find(step.recipient_id)
+    lines = [f"The officer says that {old.name} is lost, and asks to restore their shares for {new.name}."]
+    lines += [*concerned.lines, _warn(recipient, own_id)]
+    options = {"lost": old_id, "successor": option, "recipient": recipient.agent_id, "new_group": None}
+    return Question("share_repair", options, lines, _confirm([recipient, new], own_id))
+
+
+def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
+    group = {"name": step.group, "threshold": step.threshold, "agents": [one.as_option() for one in step.new_agents]}
+    options: dict = {"new_group": group, "prover": step.prover, "lost": None, "successor": None, "minimum_threshold": 1}
+    new, concerned = change_options.read(options)[0], _Concerned(vault, "", step.group)
+    assert isinstance(new, NewGroup)
+    recipient, codes = concerned.find(step.recipient_id), [("the officer", new.agent_id)]
+    what = "help change" if step.name == "reshare" else "take your shares in the changed group"
+    names = ", ".join(agent.name for agent in new.agents)
+    lines = [f"The officer asks you to {what} {new.name}. New: {new.threshold} of {names}.", *concerned.lines]
+    lines += ["WARNING: each of these agents could then recover every key ALONE."] if new.threshold == 1 else []
+    lines += [
+        _warn(agent, own_id) for agent in (recipient, new.prover) if step.name == "reshare" or agent is new.prover
+    ]
+    if step.name == "reshare":
+        codes += _confirm(new.agents if recipient.agent_id == own_id else [recipient], own_id)
+        return Question("share_repair", {**options, "recipient": recipient.agent_id}, lines, codes)
+    options = {"group": new.name, "predecessor": None, "confirmed_group": new}
+    return Question("share_takeover", options, lines, [*codes, *_confirm([new.prover], own_id)])
+
+
+_READERS = {
+    "approve": _ask_recovery,
+    "decide": _ask_decision,
+    "unfreeze": _ask_unfreezing,
+    "prove": _ask_proof,
+    **dict.fromkeys(("hand_over", "repair", "take_over"), _ask_succession),
+    **dict.fromkeys(("reshare", "take_new_shares"), _ask_resharing),
+}

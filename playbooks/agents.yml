@@ -1,0 +1,52 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+---
+# Bring the archive in line with the inventory's recovery groups, and exchange letters with the agents (docs/agents.md):
+#   ansible-playbook -i inventory keyops.lifecycle.agents
+# Repeat it whenever replies have arrived. It fails while somebody is awaited. No host is contacted.
+- name: Converge the recovery agents
+  hosts: localhost
+  connection: local
+  gather_facts: false
+  vars_files: [vars/recovery_groups.yml]
+  tasks:
+    - name: Check the inventory
+      keyops.lifecycle.inventory_check:
+        strict: "{{ keyops_strict | default(false) }}"
+
+    - name: Read replies, complete changes and write letters
+      keyops.lifecycle.recovery_agents:
+        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
+        destroyer_vault: "{{ keyops_destroyer_vault | default(omit) }}"
+        recovery_groups: "{{ __keyops_all_groups }}"
+        minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
+        letters_dir: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_letters_dir | expanduser] | path_join if keyops_letters_dir is defined else omit }}"
+        unfreeze: "{{ keyops_unfreeze | default(omit) }}"
+        reason: "{{ keyops_reason | default(omit) }}"
+        expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
+      register: __keyops_agents
+
+    - name: Show where things stand
+      ansible.builtin.debug:
+        msg: "{{ __keyops_agents.lines }}"
+
+    - name: Write deposits that are out of date
+      keyops.lifecycle.escrow_deposit:
+        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
+        recovery_groups: "{{ __keyops_all_groups }}"
+        group: "{{ item.key }}"
+        dest: "{{ item.value }}"
+        signing_key: "{{ keyops_deposit_key }}"
+        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
+      loop: "{{ keyops_deposits | default({}) | dict2items }}"
+      loop_control:
+        label: "{{ item.value }}; if changed, hand it to {{ item.key }}"
+
+    - name: Fail until the vault and the inventory agree
+      ansible.builtin.fail:
+        msg: >-
+          {{ ('Waiting for ' ~ __keyops_agents.results | map(attribute='agent') | unique | join(', ') ~ '. ') if __keyops_agents.results else '' -}}
+          {{ 'Solve the problems above. ' if __keyops_agents.problems else '' }}Run this playbook again to continue.
+      when: not __keyops_agents.converged

@@ -1,0 +1,26 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of recovery_agents."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.modules.recovery_agents import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.recovery_agents import run
+
+
+class ActionModule(LifecycleAction):
+    """Converge the archive to the inventory's recovery groups."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    recorded = ("codes",)
+    vault_required = True
+    _requires_connection = False
+
+    def _open_vault(self, name: str, options: dict | None) -> Any:
+        return None if options is None and name == "destroyer_vault" else super()._open_vault(name, options)

@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""code: an ID as it is told to an agent by telephone."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: code
+short_description: Write an ID as the code that agents type
+version_added: 0.1.0
+description:
+  - The first 128 bits of a request ID or decision ID as eight groups of six digits. C(keyops-agent) asks for it.
+author: keyops.lifecycle maintainers (@keyops)
+options:
+  _input:
+    description: The ID, in 64 hexadecimal digits.
+    type: str
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Show what to tell the agents
+  ansible.builtin.debug:
+    msg: "{{ request.request_id | keyops.lifecycle.code }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The code.
+  type: str
+"""
+
+from ansible.errors import AnsibleFilterError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+
+
+def write_code(value: str) -> str:
+    """The code; raises AnsibleFilterError for anything but an ID."""
+    try:
+        return spoken_code.write(check_digest(value))
+    except FormatError:
+        raise AnsibleFilterError("code: an ID of 64 hexadecimal digits was expected") from None
+
+
+class FilterModule:
+    """The filters of this file."""
+
+    def filters(self) -> dict:
+        """Name to function."""
+        return {"code": write_code}

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The first 128 bits of a digest, for the telephone: eight groups of six digits (docs/formats.md, "Letters").
+
+A group is 16 bits times 11, so one wrong digit or two swapped neighbours show which group was misheard.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+
+_GROUPS, _DIGITS, _FACTOR = 8, 6, 11
+
+
+def write(digest: str) -> str:
+    """The code of a digest in hex."""
+    return " ".join(f"{int(digest[index * 4 : index * 4 + 4], 16) * _FACTOR:06d}" for index in range(_GROUPS))
+
+
+def hash_agent(agent_id: str, signer_id: str) -> str:
+    """The digest behind an agent's own code. Renewed certificates do not change it."""
+    return canonical.hash_bytes(f"keyops-agent-code/1 {agent_id} {signer_id}".encode())
+
+
+def read(typed: str) -> str:
+    """A typed code, or a whole ID, as ``write`` has it; raises FormatError for a typing error."""
+    text = re.sub(r"[\W_]", "", typed).lower()
+    if re.fullmatch("[0-9a-f]{64}", text):
+        return write(text)
+    if not re.fullmatch(f"[0-9]{{{_GROUPS * _DIGITS}}}", text):
+        raise FormatError(f"a code has {_GROUPS} groups of {_DIGITS} digits, and you typed {len(text)} characters")
+    groups = [text[start : start + _DIGITS] for start in range(0, len(text), _DIGITS)]
+    if wrong := [str(number) for number, group in enumerate(groups, start=1) if int(group) % _FACTOR]:
+        raise FormatError(f"there is a mistake in group {' and '.join(wrong)}")
+    return " ".join(groups)

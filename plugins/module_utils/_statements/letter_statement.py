@@ -1,0 +1,158 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What one agent is asked to do, and their signed answer (docs/formats.md, "Letters").
+
+A letter authorizes nothing and is not signed. Its ID covers the objects that it carries, and the answer names that ID:
+the vault takes no answer to a letter that was changed on its way.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    SignatureInvalid,
+    UnknownVersion,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
+    Digest,
+    DigestOrEmpty,
+    Document,
+    Label,
+    Nonce,
+    Statement,
+    Time,
+    check_reason,
+)
+
+#: Each step, as it follows "is asked to".
+STEPS = {
+    "approve": "approve a recovery",
+    "decide": "approve a decision",
+    "unfreeze": "unfreeze a key",
+    "prove": "prove that their keys work",
+    "hand_over": "hand over their shares",
+    "repair": "help replace a lost agent",
+    "reshare": "help change a group",
+    "take_over": "take over shares",
+    "take_new_shares": "take new shares",
+}
+DONE, DECLINED, FAILED = "done", "declined", "failed"
+
+
+@dataclass(frozen=True)
+class Enrolment:
+    """An agent as the inventory has them: certificates in PEM, empty where there is none."""
+
+    name: Label
+    encryption_certificate: str = field(repr=False)
+    signing_certificate: str = field(repr=False)
+    wrapping_certificate: str = field(repr=False)
+    post_quantum_certificate: str = field(repr=False)
+
+    def as_option(self) -> dict:
+        """As an item of ``agents`` in a recovery group."""
+        return {name: value or None for name, value in vars(self).items()}
+
+
+@dataclass(frozen=True)
+class Step:
+    """What is asked. Members that a step does not use are empty.
+
+    Attributes:
+        subject_id: of the request, the decision or the freezes; or of the agent who leaves or is lost.
+        new_agents: the successor, or all agents of the new group.
+    """
+
+    name: str
+    subject_id: DigestOrEmpty = ""
+    new_agents: tuple[Enrolment, ...] = ()
+    recipient_id: DigestOrEmpty = ""
+    group: str = ""
+    threshold: int = 0
+    prover: str = ""
+    key_id: DigestOrEmpty = ""
+    reason: str = ""
+
+
+@dataclass(frozen=True)
+class Addressee:
+    """An agent, under the name that this step needs."""
+
+    name: Label
+    agent_id: Digest
+    signer_id: Digest
+
+
+@dataclass(frozen=True)
+class Letter(Document):
+    """``contents`` is the digest of the objects in its file, and empty if it is only on a vault server."""
+
+    FORMAT = "letter"
+
+    to: Addressee
+    step: Step
+    created: Time
+    nonce: Nonce
+    contents: DigestOrEmpty
+
+    def make_file_name(self) -> str:
+        """Without an ending."""
+        return "-".join([re.sub(r"\W+", "-", self.to.name).strip("-")[:40], self.step.name, self.make_id()[:12]])
+
+    def validate(self, version: int) -> None:
+        if self.step.name not in STEPS:
+            raise UnknownVersion("letter: its step is unknown to this version")
+        if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:
+            raise FormatError("letter: its step has exactly one successor")
+
+
+@dataclass(frozen=True)
+class Mailbox(Document):
+    """The IDs of all letters that are open."""
+
+    FORMAT = "mailbox"
+
+    letters: tuple[Digest, ...]
+
+
+@dataclass(frozen=True)
+class LetterAnswer(Statement):
+    """Signed by the agent. ``contents`` is the digest of the objects in the reply."""
+
+    FORMAT = "answer"
+    PAYLOAD_TYPE = "application/vnd.keyops.answer.v1+json"
+
+    letter_id: Digest
+    outcome: str
+    reason: str
+    created: Time
+    contents: Digest
+    signing_certificate: bytes = field(repr=False)
+
+    def validate(self, version: int) -> None:
+        if self.outcome not in (DONE, DECLINED, FAILED):
+            raise FormatError("answer: its outcome is unknown")
+        if self.reason:
+            check_reason(self.reason)
+
+
+def verify_answer(envelope: bytes, letter: Letter) -> LetterAnswer:
+    """The addressee's answer to this letter; raises RecoveryError or FormatError."""
+    certificate = LetterAnswer.read_unverified(envelope).signing_certificate
+    if key_id_of_certificate(certificate) != letter.to.signer_id:
+        raise SignatureInvalid(f"it is not signed by {letter.to.name}")
+    return LetterAnswer.verify(envelope, certificate, letter_id=letter.make_id())
+
+
+def hash_contents(objects: Mapping[str, bytes]) -> str:
+    """One digest of paths and contents, in their order."""
+    lines = (f"{canonical.hash_bytes(content)} {path}\n" for path, content in objects.items())
+    return canonical.hash_bytes("".join(lines).encode())

@@ -1,0 +1,146 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Converge the archive to the inventory's recovery groups."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: recovery_agents
+short_description: Converge the archive to the inventory's recovery groups
+version_added: 0.1.0
+description:
+  - Stores the agents' replies, compares all records with O(recovery_groups), completes what has all its signatures, and
+    writes the letters that are due. Agents answer them with the command C(keyops-agent).
+  - It changes agents and thresholds, adds post-quantum layers, asks for proofs, and has replaced shares destroyed. It
+    also writes the letters for open recovery requests and decisions.
+  - It runs on the controller. Repeat it until RV(converged) is true. On a vault server it needs the duty C(migrator).
+options:
+  letters_dir:
+    description:
+      - Absolute path of a directory on the controller. Letters are written to its C(outbox). Replies are read from its
+        C(inbox), and removed once they are stored, stale or duplicates.
+      - The default is C(letters) next to a SQLite vault. With a vault server, no files are written by default.
+    type: path
+  unfreeze:
+    description: ID of a frozen key that the agents are asked to unfreeze. Later runs remember it.
+    type: str
+  reason:
+    description: Why O(unfreeze) is asked for. The agents sign it.
+    type: str
+  expected_heads:
+    description: Heads that the event log must have before shares are destroyed.
+extends_documentation_fragment:
+  - keyops.lifecycle.options.expected_heads
+  - keyops.lifecycle.recovery_groups
+  - keyops.lifecycle.vault
+  - keyops.lifecycle.vault.destroyer
+  - keyops.lifecycle.attributes.no_diff
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.archive_status
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Replace Anna, who has lost her keys, with Berta
+  keyops.lifecycle.recovery_agents:
+    vault:
+      path: /srv/keyops/vault.db
+    recovery_groups:
+      - name: office
+        agents: "{{ lookup('keyops.lifecycle.agents', inventory_dir ~ '/agents') }}"
+        lost: [anna]
+        successors: {anna: berta}
+  register: agents
+  failed_when: not agents.converged
+"""
+
+RETURN = r"""
+converged:
+  description: Whether the vault and the inventory agree, and nobody is awaited.
+  returned: success
+  type: bool
+results:
+  description: One item for each open letter.
+  returned: success
+  type: list
+  elements: dict
+  contains:
+    agent:
+      description: Name of the addressee.
+      returned: success
+      type: str
+    step:
+      description: What they are asked to do, such as V(hand_over) or V(prove).
+      returned: success
+      type: str
+    sent:
+      description: When the letter was written, in UTC.
+      returned: success
+      type: str
+    state:
+      description: V(awaited), V(declined) or V(failed).
+      returned: success
+      type: str
+    reason:
+      description: Why the agent declined, or what failed.
+      returned: success
+      type: str
+    files:
+      description: Paths of the letter, usually one.
+      returned: success
+      type: list
+      elements: str
+    new:
+      description: Whether this run wrote these files.
+      returned: success
+      type: bool
+codes:
+  description: The codes that the officer tells the agents by telephone, by subject; or null.
+  returned: success
+  type: dict
+problems:
+  description: What no letter can solve, each with its remedy.
+  returned: success
+  type: list
+  elements: str
+lines:
+  description: What was done, the plan, and who is awaited. The wording may change.
+  returned: success
+  type: list
+  elements: str
+id_file:
+  description: The file on the controller that also has RV(codes), in case Ansible masks them.
+  returned: when there are codes
+  type: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.RECOVERY_GROUPS,
+    "destroyer_vault": _options.VAULT["vault"],
+    "letters_dir": {"type": "path"},
+    "unfreeze": {"type": "str"},
+    "reason": {"type": "str"},
+    **_options.EXPECTED_HEADS,
+}
+
+
+def main() -> None:
+    """The action plugin does the work."""
+    controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

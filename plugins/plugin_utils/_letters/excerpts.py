@@ -1,0 +1,82 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a letter carries: the part of the vault that one agent's step reads. It never has a sealed key."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
+    destroyed_archives,
+    freezes,
+    records,
+    stored_shares,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Keys whose records are parsed at once.
+_KEYS = 256
+_WITH_SHARES = ("approve", "prove", "hand_over", "repair", "reshare")
+
+
+@dataclass
+class Scope:
+    """The keys that a letter is about, and the paths of the statements that its step needs."""
+
+    key_ids: set[str] = field(default_factory=set)
+    statements: set[str] = field(default_factory=set)
+
+
+#: The letters that are due.
+Wanted = dict[tuple[Addressee, Step], Scope]
+
+
+def want(wanted: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()) -> None:
+    """Ask an agent of a record or of the inventory; the same step for more keys is one letter."""
+    to = Addressee(agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate))
+    scope = wanted.setdefault((to, step), Scope())
+    scope.key_ids.update(key_ids)
+    scope.statements.update(statements)
+
+
+def read(source: Vault, to: Addressee, step: Step, scope: Scope) -> dict[str, bytes]:
+    """The objects, noted while the readers of the agent's machine run here."""
+    vault = RememberingVault(source)
+    vault.read(scope.statements)
+    if step.name in ("approve", "unfreeze"):  # these statements name the head of the log
+        event_log.read_head(vault)
+    if step.name == "approve":
+        vault.read([paths.request(step.subject_id)])
+    named = _read_decision(vault, step.subject_id) if step.name == "decide" else set()
+    key_ids = sorted(scope.key_ids)
+    for start in range(0, len(key_ids), _KEYS):
+        valid, present = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
+        revisions = chain.from_iterable((valid if step.name == "approve" else present).values())
+        own = {agent.share for agent in records.list_agents(revisions) if agent.agent_id == to.agent_id}
+        if step.name in _WITH_SHARES:
+            stored_shares.read(vault, [paths.share(to.agent_id, digest) for digest in own])
+        if step.name in ("approve", "unfreeze"):
+            freezes.find_frozen(vault, valid)
+        if step.name == "decide":
+            decisions.find_held(vault, valid)
+            vault.read(map(paths.destroyed, destroyed_archives.find(source, valid)))
+            vault.read(paths.layered_share(to.agent_id, digest) for digest in own & named)
+    return dict(sorted(vault.objects.items()))
+
+
+def _read_decision(vault: Vault, decision_id: str) -> set[str]:
+    """The digests that it names."""
+    pages = decisions.read_targets(vault, decisions.read(vault, decision_id))
+    return {digest for page in pages for target in page for digest in target.sealed_keys}

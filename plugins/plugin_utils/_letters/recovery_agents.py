@@ -1,0 +1,279 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The entry file of recovery_agents: one round towards the inventory's recovery groups.
+
+1. Replies are stored.
+2. What has all its signatures is carried out, by the entry files of the single steps.
+3. The letters that are due are written, and all others withdrawn.
+
+The vault has all the state, so a killed run is repeated. In check mode, replies and new objects go to a copy in memory.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    MissingLibrary,
+    ObjectNotFound,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+    DECLINED,
+    DONE,
+    FAILED,
+    STEPS,
+    Addressee,
+    Letter,
+    Step,
+    hash_contents,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts, replies, retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda import read_agenda
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Scope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import Retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_completion
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import key_destruction, share_protection
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+
+_OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
+#: The event log's words, where they differ from those of letters.
+_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
+_OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
+_BACKUPS = "Backups, deposits and letters from before still have them."
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of recovery_agents."""
+    options = task.params["recovery_groups"]
+    groups = list(map(DesiredGroup, parse_groups(options, task.params["minimum_threshold"], None), options))
+    directory = _choose_directory(task)
+    event_log.require_open(task.vault)
+    work = _Round(replace(task, vault=PredictedVault(task.vault, {})) if task.check_mode else task, groups)
+    if directory:
+        work.take_replies(os.path.join(directory, "inbox"))
+    work.complete_changes()
+    work.add_layers()
+    work.retire()
+    return work.make_result(work.write_letters(directory), directory)
+
+
+def _choose_directory(task: ControllerTask) -> str | None:
+    """None: the letters travel only through the vault server."""
+    directory, (backend, dummy, location) = task.params["letters_dir"], task.vault.place.partition(" ")
+    if directory and not os.path.isabs(directory):
+        raise OptionError("letters_dir: is not an absolute path")
+    directory = directory or (os.path.join(os.path.dirname(location), "letters") if backend == "sqlite" else None)
+    for name in ("inbox", "outbox") if directory and not task.check_mode else ():
+        _files.make_private_folder(f"{directory}/{name}")
+    return directory
+
+
+def _read_unfreezing(task: ControllerTask) -> dict[str, Step]:
+    """Those of open letters, and the one that the task asks for."""
+    steps = (sent.letter.step for sent in mailbox.read_last_round(task.vault))
+    found = {step.key_id: step for step in steps if step.name == "unfreeze"}
+    if task.params["unfreeze"]:
+        key_id, reason = check_id(task.params["unfreeze"], "unfreeze"), task.params["reason"]
+        check_reason(reason)
+        contents = freezes.read_contents(task.vault, [key_id])[key_id]
+        if not contents:
+            raise ObjectNotFound(
+                f"unfreeze: key {key_id} is not frozen{suggest_stored(task.vault, 'freezes/', key_id)}"
+            )
+        found[key_id] = Step("unfreeze", freeze_id(key_id, contents), key_id=key_id, reason=reason)
+    return found
+
+
+class _Round:
+    """One run. ``_done`` has a sentence for each change that it made."""
+
+    def __init__(self, task: ControllerTask, groups: Sequence[DesiredGroup]) -> None:
+        self._task = task
+        self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
+        self._agenda = self._read()
+        self._has_new_letters = False
+        self._done: list[str] = []
+        self._problems: list[str] = []
+        self._warnings: list[str] = []
+
+    def _make_task(self, **options: object) -> ControllerTask:
+        return replace(self._task, params={**self._task.params, **options})
+
+    def _log(self, action: str, outcome: str, keys: Iterable[tuple[str, str]], detail: str) -> None:
+        if not self._task.check_mode:
+            self._task.log.write(action, outcome, keys, detail)
+
+    def take_replies(self, inbox: str) -> None:
+        rejected: dict[str, str] = {}
+        used: set[str] = set()
+        for reply in replies.walk_inbox(self._task.vault, inbox, rejected):
+            self._done.append(f"{os.path.basename(reply.files[0])}: {self._take(reply)}.")
+            used.update(reply.files)
+        self._problems += [f"{path}: {reason}. Remove this file." for path, reason in rejected.items()]
+        for path in used - rejected.keys() if not self._task.check_mode else ():
+            _files.remove(path)  # its shares must not outlive those in the vault
+        if used:
+            self._agenda = self._read()
+
+    def _take(self, reply: Reply) -> str:
+        to, step, answer = reply.sent.letter.to, reply.sent.letter.step, reply.answer
+        if replies.is_duplicate(self._task.vault, reply):
+            return f"duplicate; {to.name} has already answered this letter"
+        if (to, step) not in self._agenda.wanted:
+            return f"stale; {to.name} is no longer asked to {STEPS[step.name]}"
+        keys = [(key_id, f"agent {to.name}") for key_id in sorted(self._agenda.wanted[to, step].key_ids)]
+        action, outcome = _ACTIONS.get(step.name, step.name), _OUTCOMES[answer.outcome]
+        detail = f"{to.name} ({to.agent_id[:16]}) by letter {answer.letter_id[:12]} {step.subject_id} {answer.reason}"
+        self._log(action, outcome, [] if step.name == "prove" else keys, " ".join(detail.split()))
+        replies.store(self._task.vault, reply)
+        if answer.outcome == DONE:
+            del self._agenda.wanted[to, step]
+        return f"{to.name} was asked to {STEPS[step.name]}: {answer.outcome}"
+
+    def complete_changes(self) -> None:
+        while self._agenda.completions:
+            options = self._agenda.completions[0]
+            what = f"the replacement of {options['agent']}" if options["agent"] else f"the new group {options['group']}"
+            self._task.show(f"recovery_agents: completing {what}")
+            result = handover_completion.run(self._make_task(**options))
+            if not result["changed"]:
+                self._problems.append(f"Cannot complete {what}: {result.get('msg')}")
+                return
+            completed = {row["key_id"] for row in result["results"] if row["changed"]}
+            self._done.append(f"Completed {what} for {count_keys(len(completed))}.")
+            if self._task.check_mode:
+                return
+            self._agenda = self._read()
+
+    def add_layers(self) -> None:
+        groups = self._task.params["recovery_groups"]
+        if not any(agent["post_quantum_certificate"] for group in groups for agent in group["agents"]):
+            return
+        try:
+            added = sum(row["added"] for row in share_protection.run(self._task)["results"])
+        except MissingLibrary as error:
+            self._warnings.append(str(error))
+            return
+        if added:
+            self._done.append(f"Added the post-quantum layer to {added} share(s).")
+            self._agenda = self._read()
+
+    def retire(self) -> None:
+        while found := self._agenda.old_shares:
+            if not found.decision_id:
+                decision_id, envelope = retirement.sign(found)
+                keys = [(target.key_id, "asked for") for target in found.targets]
+                self._log(
+                    found.purpose, "success", keys, f"decision {decision_id}: {retirement.REASONS[found.purpose]}"
+                )
+                decisions.create(self._task.vault, decision_id, envelope, found.targets)
+            elif not (self._agenda.is_approved and self._destroy(found)) or self._task.check_mode:
+                return
+            self._agenda = self._read()
+
+    def _destroy(self, found: Retirement) -> bool:
+        """Whether anything went."""
+        is_server = not self._task.vault.place.startswith("sqlite ")
+        vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
+        if vault is None or vault.place != self._task.vault.place:
+            self._problems.append("Old shares can go now: set keyops_destroyer_vault to the duty destroyer's login.")
+            return False
+        task = self._make_task(decision_id=found.decision_id, purpose=found.purpose, certificate=None)
+        result = key_destruction.run(replace(task, vault=vault))
+        if count := sum(row["changed"] for row in result["results"]):
+            self._done.append(f"Destroyed the old shares of {count_keys(count)}. {_BACKUPS}")
+        return bool(count)
+
+    def write_letters(self, directory: str | None) -> list[dict]:
+        """A row for each open letter. An unanswered one stays as it is: new keys join the next round."""
+        vault, files = self._task.vault, _list_outbox(directory)
+        earlier = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(vault)}
+        rows = {}
+        for (to, step), scope in sorted(self._agenda.wanted.items(), key=lambda item: item[0][0].name):
+            sent = earlier.get((to, step))
+            own = files.get(sent.letter_id[:12], []) if sent else []
+            if sent is None or (directory and (not _is_whole(own) or sent.state == FAILED)):
+                sent, own = self._write_letter(directory, to, step, scope, sent)
+            rows[sent.letter_id] = {**sent.describe(), "files": own, "new": own != files.get(sent.letter_id[:12], [])}
+        self._has_new_letters = mailbox.publish(vault, rows) or any(row["new"] for row in rows.values())
+        for name in files.keys() - {letter_id[:12] for letter_id in rows} if not self._task.check_mode else ():
+            for path in files[name]:
+                _files.remove(path)
+        return list(rows.values())
+
+    def _write_letter(
+        self, directory: str | None, to: Addressee, step: Step, scope: Scope, sent: SentLetter | None
+    ) -> tuple[SentLetter, list[str]]:
+        objects = excerpts.read(self._task.vault, to, step, scope) if directory else {}
+        contents = hash_contents(objects) if directory else ""
+        if sent is None or sent.letter.contents != contents:
+            letter = Letter(to, step, times.write_time(times.now()), os.urandom(16).hex(), contents)
+            sent = SentLetter(letter.make_id(), letter)
+            self._task.vault.create({paths.letter(sent.letter_id): letter.dump()})
+        if not directory or self._task.check_mode:
+            return sent, []
+        name = sent.letter.make_file_name()
+        greeting = f"For {to.name}. Save this text in a file, and run: keyops-agent answer FILE"
+        message = Message(sent.letter.dump(), objects)
+        return sent, armour.write(armour.LETTER, message, f"{directory}/outbox/{name}.letter", greeting)
+
+    def make_result(self, letters: list[dict], directory: str | None) -> dict:
+        agenda, check_mode = self._agenda, self._task.check_mode
+        problems = [*self._problems, *agenda.problems]
+        if agenda.old_shares and not (letters or problems or check_mode):
+            problems.append("Old shares remain, but none of today's agents can approve more. See the playbook status.")
+        codes = {} if check_mode else {what: spoken_code.write(digest) for digest, what in agenda.codes.items()}
+        lines = [f"{'(check mode) ' if check_mode else ''}{text}" for text in self._done]
+        lines += [f"Plan: {text}" for text in agenda.plan]
+        for row in letters:
+            lines += [
+                mailbox.write_line(row),
+                *(f"  {'send' if row['new'] else 'sent'}: {path}" for path in row["files"]),
+            ]
+        lines += [f"Code for {what}; tell it by telephone: {code}" for what, code in codes.items()]
+        if letters:
+            lines.append(f"Save the replies in {directory}/inbox." if directory else "Each runs: keyops-agent answer")
+        converged = not (letters or problems or agenda.completions)
+        lines += [*problems, *(["The vault and the inventory agree."] if converged else [])]
+        changed = bool(self._done) or self._has_new_letters
+        result = {"changed": changed, "converged": converged, "results": letters, "problems": problems}
+        return {**result, "codes": codes or None, "lines": list(map(show, lines)), "warnings": self._warnings}
+
+
+def _list_outbox(directory: str | None) -> dict[str, list[str]]:
+    """The files of letters, by the beginning of their IDs."""
+    files: dict[str, list[str]] = {}
+    for path in sorted(Path(directory, "outbox").glob("*.txt")) if directory else ():
+        if match := _OWN_FILE.fullmatch(path.name):
+            files.setdefault(match[1], []).append(str(path))
+    return files
+
+
+def _is_whole(files: Sequence[str]) -> bool:
+    match = _OWN_FILE.fullmatch(files[0]) if files else None
+    return bool(match and len(files) == int(match[2] or 1))

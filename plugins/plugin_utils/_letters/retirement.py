@@ -1,0 +1,102 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The last step of a change: the decision that destroys shares which nobody needs any more."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    ObjectNotFound,
+    RecoveryError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import NamedShares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+except ImportError as error:
+    note_missing_library(error)
+
+#: The purposes in their order, each with the reason in its decision.
+REASONS = {
+    "retire": "destroy the shares that a change of agents has replaced",
+    "protect": "destroy the copies of shares without the post-quantum layer",
+}
+_VALIDITY = datetime.timedelta(days=30)
+
+
+@dataclass(frozen=True)
+class Retirement:
+    """What one decision is to name.
+
+    Attributes:
+        heirs: IDs of the agents whose shares take the place of those that go.
+        decision_id: of the open decision that names it, if there is one.
+    """
+
+    purpose: str
+    targets: Sequence[Target] = field(repr=False)
+    heirs: frozenset[str]
+    decision_id: str | None
+
+
+def find(vault: Vault, valid: Sound, present: Sound) -> Retirement | None:
+    """The next one, if any."""
+    for purpose in REASONS:
+        shares = NamedShares(vault, purpose)
+        named = {key_id: set(digests) for key_id, digests in shares.find(valid, present).items() if digests}
+        if not shares.has_work():
+            continue
+        own = [(key_id, agent) for key_id in named for agent in records.list_agents(present[key_id])]
+        heirs = frozenset(agent.agent_id for key_id, agent in own if agent.share in named[key_id])
+        holds = decisions.read_holds(vault, named)
+        targets = [
+            Target(key_id, present[key_id][-1].key_owner, tuple(sorted(digests)), len(holds[key_id]))
+            for key_id, digests in named.items()
+        ]
+        return Retirement(purpose, targets, heirs, _find_decision(vault, purpose, named))
+    return None
+
+
+def _find_decision(vault: Vault, purpose: str, named: Mapping[str, set[str]]) -> str | None:
+    """The newest one that has not expired and names all of this."""
+    found = []
+    for path, content in paging.walk_objects(vault, "decisions/"):
+        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):  # a page of targets, or expired
+            decision = decision_statement.verify(content, path.partition("/")[2])
+            decision_statement.require_open(decision)
+            pages = decisions.read_targets(vault, decision) if decision.purpose == purpose else ()
+            theirs = {target.key_id: target.sealed_keys for page in pages for target in page}
+            if all(digests.issubset(theirs.get(key_id, ())) for key_id, digests in named.items()):
+                found.append((decision.created, decision.make_id()))
+    return max(found)[1] if found else None
+
+
+def sign(retirement: Retirement) -> tuple[str, bytes]:
+    """ID and envelope of a new decision. Its requester is a key that is used once: only the agents authorize it."""
+    key, now = ec.generate_private_key(ec.SECP256R1()), times.now()
+    name = x509.Name.from_rfc4514_string("CN=playbook agents")
+    builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
+    certificate = builder.not_valid_before(now).not_valid_after(now + _VALIDITY).sign(key, hashes.SHA256())
+    der, expires = certificate.public_bytes(serialization.Encoding.DER), times.write_time(now + _VALIDITY)
+    decision = decision_statement.make(
+        retirement.purpose, retirement.targets, REASONS[retirement.purpose], expires, der
+    )
+    return decision.make_id(), decision.sign(key)
