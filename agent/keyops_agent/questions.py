@@ -179,7 +179,9 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
     lines = [f"The officer says that {old.name} is lost, and asks to restore their shares for {new.name}."]
     lines += [*concerned.lines, _warn(recipient, own_id)]
     options = {"lost": old_id, "successor": option, "recipient": recipient.agent_id, "new_group": None}
-    return Question("share_repair", options, lines, _confirm([recipient, new], own_id))
+    return Question(
+        "share_repair", {**options, "old_group_id": step.old_group_id}, lines, _confirm([recipient, new], own_id)
+    )
 
 
 def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
@@ -197,7 +199,8 @@ def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
     ]
     if step.name == "reshare":
         codes += _confirm(new.agents if recipient.agent_id == own_id else [recipient], own_id)
-        return Question("share_repair", {**options, "recipient": recipient.agent_id}, lines, codes)
+        options.update(recipient=recipient.agent_id, old_group_id=step.old_group_id)
+        return Question("share_repair", options, lines, codes)
     options = {"group": new.name, "predecessor": None, "confirmed_group": new}
     return Question("share_takeover", options, lines, [*codes, *_confirm([new.prover], own_id)])
 

@@ -29,8 +29,8 @@ CONTEXT = ssl.create_default_context(cafile=str(FOLDER / "ca.pem"))
 
 def ask(path: str) -> dict:
     """The server's answer to a GET request."""
-    request = urllib.request.Request(f"{URL}/{path}", headers={"X-Vault-Token": TOKEN})  # noqa: S310
-    with urllib.request.urlopen(request, context=CONTEXT) as answer:  # noqa: S310
+    request = urllib.request.Request(f"{URL}/{path}", headers={"X-Vault-Token": TOKEN})
+    with urllib.request.urlopen(request, context=CONTEXT) as answer:
         return json.load(answer)["data"]
 
 
@@ -52,7 +52,7 @@ def content(path: str) -> bytes:
 def is_ciphertext(data: bytes) -> bool:
     """Whether OpenSSL takes it for CMS AuthEnvelopedData with AES-256-GCM."""
     command = ["openssl", "cms", "-cmsout", "-print", "-inform", "DER"]
-    done = subprocess.run(command, input=data, capture_output=True, check=False)  # noqa: S603
+    done = subprocess.run(command, input=data, capture_output=True, check=False)
     return done.returncode == 0 and b"id-smime-ct-authEnvelopedData" in done.stdout and b"aes-256-gcm" in done.stdout
 
 

@@ -14,11 +14,7 @@
       loop: [owner, agency]
 
 - name: Deposit
-  ansible.builtin.import_playbook: keyops.lifecycle.deposit
-  vars:
-    keyops_deposit_group: notary
-    keyops_deposit_file: "{{ scenario_folder }}/agency/deposit.db"
-    keyops_deposit_key: "{{ scenario_folder }}/agency/owner.key"
+  ansible.builtin.import_playbook: keyops.lifecycle.agents
 
 - name: Lose the owner
   hosts: localhost

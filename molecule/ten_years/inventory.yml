@@ -6,8 +6,11 @@ all:
     # Discovery may find another Python first; and modules on this machine must not write to the home folder.
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     ansible_remote_tmp: "{{ scenario_folder }}/tmp"
-    keyops_vault:
-      path: "{{ scenario_folder }}/vault/vault.db"
+    people: ["{{ ansible_playbook_python }}", "{{ project_folder }}/molecule/ten_years/people.py"]
+    keyops_vault: "{{ lookup('ansible.builtin.env', 'TEN_YEARS_VAULT', default='{}') | from_json or {'path': scenario_folder ~ '/vault/vault.db'} }}"
+    keyops_deposit_key: "{{ scenario_folder }}/agency/owner.key"
+    keyops_deposits: "{{ {'notary': scenario_folder ~ '/agency/deposit.db'} if keyops_deposit_key is file else {} }}"
+    anna_is_lost: "{{ (scenario_folder ~ '/people/anna') is not exists }}"
   hosts:
     localhost:
       ansible_connection: local
@@ -21,6 +24,8 @@ all:
           - name: office
             threshold: 2
             agents: "{{ lookup('keyops.lifecycle.agents', scenario_folder ~ '/office') }}"
+            lost: "{{ ['anna'] if anna_is_lost else [] }}"
+            successors: "{{ {'anna': 'emil'} if anna_is_lost else {} }}"
           - name: notary
             threshold: 2
             agents: "{{ lookup('keyops.lifecycle.agents', scenario_folder ~ '/notary') }}"

@@ -17,9 +17,14 @@
           keyops_agent: "{{ inventory_hostname }}"
           keyops_agent_dir: "{{ agent_folder }}"
           keyops_agent_passphrase: "{{ lookup('ansible.builtin.file', agent_folder ~ '/passphrase') }}"
-          keyops_hand_over_without_asking: true
           keyops_approve_without_asking: true
       no_log: true
+
+    - name: Enrol with a card instead
+      ansible.builtin.command:
+        argv: "{{ people + ['enrol-card'] }}"
+      changed_when: true
+      when: inventory_hostname == 'dora' and lookup('ansible.builtin.env', 'TEN_YEARS_CARD') | length > 0
 
 - name: Found the recovery groups
   hosts: first_generation:agency

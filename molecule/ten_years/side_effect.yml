@@ -3,8 +3,8 @@
   ansible.builtin.import_playbook: rotate.yml
 
 - name: In the third year, Ben leaves
-  ansible.builtin.import_playbook: hand_over.yml
-  vars: {leaving: ben, successor: dora}
+  ansible.builtin.import_playbook: change.yml
+  vars: {leaving: ben, joining: dora}
 
 - name: In the fourth year, rotate again
   ansible.builtin.import_playbook: rotate.yml
@@ -19,17 +19,17 @@
         state: absent
 
 - name: In the sixth year, Anna and her keys are lost
-  ansible.builtin.import_playbook: replace.yml
-  vars: {lost: anna, helper: cleo, recipient: dora, successor: emil}
+  ansible.builtin.import_playbook: change.yml
+  vars: {leaving: anna, is_lost: true, joining: emil}
 
 - name: In the eighth year, the last of the first generation leaves
-  ansible.builtin.import_playbook: hand_over.yml
-  vars: {leaving: cleo, successor: fritz}
+  ansible.builtin.import_playbook: change.yml
+  vars: {leaving: cleo, joining: fritz}
 
 - name: In the ninth year, the second generation begins to leave
-  ansible.builtin.import_playbook: hand_over.yml
-  vars: {leaving: dora, successor: gina}
+  ansible.builtin.import_playbook: change.yml
+  vars: {leaving: dora, joining: gina}
 
 - name: In the tenth year, the office gets a fourth agent
-  ansible.builtin.import_playbook: reshare.yml
-  vars: {helper: emil, recipient: fritz, joining: hans, staying: "emil:fritz:gina"}
+  ansible.builtin.import_playbook: change.yml
+  vars: {joining: hans}

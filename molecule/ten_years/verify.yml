@@ -24,14 +24,35 @@
     keyops_request_all: true
     keyops_reason: an old letter turned up
 
-- name: Approve as agents who never saw that host
-  hosts: fritz:gina
+- name: Try it as the former agents, who have kept their keys
+  hosts: ben:cleo:dora
   gather_facts: false
   tasks:
-    - name: Approve
-      ansible.builtin.include_tasks: tasks/run.yml
+    - name: None of them may find a share in the vault
+      keyops.lifecycle.recovery_approval:
+        vault: "{{ keyops_vault }}"
+        request_id: "{{ hostvars['files1'].keyops_request.request_id }}"
+        expected_owner: mail1
+        agent: "{{ inventory_hostname }}"
+        encryption_key: "{{ card | replace('KIND', 'encryption') or agent_folder ~ '/encryption.key' }}"
+        encryption_key_passphrase: &passphrase "{{ omit if card else lookup('ansible.builtin.file', agent_folder ~ '/passphrase') }}"
+        encryption_key_pin: &pin "{{ lookup('ansible.builtin.file', agent_folder ~ '/pin') if card else omit }}"
+        signing_key: "{{ card | replace('KIND', 'signing') or agent_folder ~ '/signing.key' }}"
+        signing_key_passphrase: *passphrase
+        signing_key_pin: *pin
       vars:
-        typed: [approve, -e, "keyops_request_id={{ hostvars['files1'].keyops_request.request_id }}", -e, keyops_expected_owner=mail1]
+        card: "{{ lookup('ansible.builtin.env', 'TEN_YEARS_CARD') if inventory_hostname == 'dora' else '' }}"
+      register: tried
+      failed_when: tried.error_class | default('') != 'AgentUnknown' or 'is missing' not in tried.msg
+
+- name: Approve as agents who never saw that host
+  hosts: localhost
+  gather_facts: false
+  tasks:
+    - name: Answer the letters
+      ansible.builtin.command:
+        argv: "{{ people + ['converge', hostvars['files1'].keyops_request.request_id | keyops.lifecycle.code] }}"
+      changed_when: true
 
 - name: Put the keys into a folder
   ansible.builtin.import_playbook: keyops.lifecycle.recover
@@ -49,7 +70,7 @@
       ansible.builtin.assert:
         that:
           - __keyops_recovery.results | length == 3
-          - __keyops_recovery.results | map(attribute='agents') | map('sort') | unique == [['fritz', 'gina']]
+          - __keyops_recovery.results | map(attribute='agents') | map('sort') | unique == [['emil', 'fritz']]
         fail_msg: "{{ __keyops_recovery | to_nice_yaml }}"
         quiet: true
 
@@ -71,6 +92,7 @@
           - mail1
           - "{{ scenario_folder }}/people/emil"
           - "{{ scenario_folder }}/people/gina"
+      when: keyops_vault.path is defined  # those commands are for a file
       register: opened
       changed_when: false
       failed_when: opened.rc != 0 or opened.stdout_lines | sort != key_ids | sort

@@ -66,7 +66,9 @@ def list_pairs(revisions: Sequence[Record]) -> set[Pair]:
                 new = [new.agent_id for old, new in zip(before.agents, after.agents) if old != new]
                 pairs.update((agent_id, signer.agent_id) for agent_id in new for signer in before.agents)
             if not _is_same_secret(before, after) or before.threshold == 1:  # where all have the same share
-                pairs.update(list_group_pairs(before, _name_group(after), (agent.agent_id for agent in after.agents)))
+                pairs.update(
+                    list_group_pairs(before, identify_group(after), (agent.agent_id for agent in after.agents))
+                )
     return pairs
 
 
@@ -131,7 +133,8 @@ def _is_same_secret(before: RecordedGroup, after: RecordedGroup) -> bool:
     return (before.threshold, before.share_digests) == (after.threshold, after.share_digests)
 
 
-def _name_group(group: RecordedGroup) -> str:
+def identify_group(group: RecordedGroup) -> str:
+    """Its group ID."""
     return make_group_id(group.name, group.threshold, (agent.agent_id for agent in group.agents))
 
 
@@ -143,7 +146,7 @@ def _has_followed(revision: Record, before: RecordedGroup, after: RecordedGroup,
     place = (revision.key_id, revision.number, before.name)
     return any(
         new.is_group(after) and hash_values(after.share_digests) in find_proven(new, statements).get(place, ())
-        for new in list_agreed(before, _name_group(after), statements)
+        for new in list_agreed(before, identify_group(after), statements)
     )
 
 

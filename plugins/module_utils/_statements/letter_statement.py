@@ -69,6 +69,7 @@ class Step:
     Attributes:
         subject_id: of the request, the decision or the freezes; or of the agent who leaves or is lost.
         new_agents: the successor, or all agents of the new group.
+        old_group_id: of the group whose shares a recipient gets; records may have several of one name.
     """
 
     name: str
@@ -78,6 +79,7 @@ class Step:
     group: str = ""
     threshold: int = 0
     prover: str = ""
+    old_group_id: DigestOrEmpty = ""
     key_id: DigestOrEmpty = ""
     reason: str = ""
 

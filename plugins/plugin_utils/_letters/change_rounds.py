@@ -16,6 +16,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place, make_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
@@ -89,16 +90,17 @@ class Rounds:
         return {place, *(other for other, share in shares.items() if share == shares.get(place))}
 
     def _ask_makers(self, maker: RecordedAgent, places: set[Place]) -> None:
-        helpers = self._change.helpers[1:]
+        helpers, old = self._change.helpers[1:], self._change.difference.group
+        step = replace(self._step, old_group_id=successions.identify_group(old) if self._change.helpers else "")
         released = {agent: self._read(paths.replacement, maker.agent_id, [agent]) for agent in helpers}
-        needed = self._change.difference.group.threshold - 1 if self._change.helpers else 0
+        needed = old.threshold - 1 if self._change.helpers else 0
         short = {place for place in places if sum(place in sent.shares for sent in released.values()) < needed}
         for agent, sent in released.items():
             if missing := short - sent.shares.keys():
-                want(self._wanted, agent, self._step, (place[0] for place in missing))
+                want(self._wanted, agent, step, (place[0] for place in missing))
         if not short:
             statements = [path for sent in released.values() for path in sent.select(places)]
-            want(self._wanted, maker, self._step, (place[0] for place in places), statements)
+            want(self._wanted, maker, step, (place[0] for place in places), statements)
 
     def _ask_receiver(self, agent: RecoveryAgent, made: _Sent, sources: Mapping[Place, set[Place]]) -> bool:
         is_prover = not self._change.leaving and agent == self._change.receiver

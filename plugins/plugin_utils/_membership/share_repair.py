@@ -42,6 +42,8 @@ def _repair(task: ControllerTask) -> dict:
     results: list[dict] = []
     is_pending = False
     for dummy2, present in current_revisions.walk_present(task.vault):
+        if old_id := params.get("old_group_id"):  # from a letter
+            present = {key_id: _select(revisions, old_id) for key_id, revisions in present.items()}
         for pair in pairs:
             is_pending = is_pending or pair.is_pending(present)
             pair.add_agents(present)
@@ -66,6 +68,10 @@ def _repair(task: ControllerTask) -> dict:
             {"name": name, "threshold": threshold, "agents": list(agents)} for name, threshold, agents in groups
         ],
     }
+
+
+def _select(revisions: list[record.Record], group_id: str) -> list[record.Record]:
+    return [item for item in revisions if group_id in map(successions.identify_group, item.groups)]
 
 
 def _make_pairs(task: ControllerTask, successor: Successor | NewGroup) -> list[_Pair]:

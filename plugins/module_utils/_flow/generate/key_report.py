@@ -69,7 +69,7 @@ def _predict_facts(decision: Decision, before: dict) -> dict:
 def _predict_protection(decision: Decision) -> dict:
     wish, file = decision.wish, decision.existing.file if decision.existing else None
     if file is None:
-        mode, owner, group = wish.mode or NEW_MODE, _name_user(), _name_group()
+        mode, owner, group = wish.mode or NEW_MODE, _name_user(), identify_group()
     elif decision.action == "adjust":
         mode, owner, group = wish.mode or file.mode, file.owner, file.group
     else:
@@ -77,7 +77,7 @@ def _predict_protection(decision: Decision) -> dict:
         mode = protection["mode"]
         owner, group = (
             file.owner if protection["owner"] else _name_user(),
-            file.group if protection["group"] else _name_group(),
+            file.group if protection["group"] else identify_group(),
         )
     return {"mode": f"{mode:04o}", "owner": wish.owner or owner, "group": wish.group or group}
 
@@ -141,7 +141,7 @@ def _name_user() -> str:
         return str(os.geteuid())
 
 
-def _name_group() -> str:
+def identify_group() -> str:
     try:
         return grp.getgrgid(os.getegid()).gr_name
     except KeyError:

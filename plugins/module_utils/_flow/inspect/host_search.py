@@ -206,7 +206,7 @@ def owner_of(place: Place) -> str:
 
 def group_of(place: Place) -> str:
     """The group's name, or its number when it has none."""
-    return _name_group(place.gid)
+    return identify_group(place.gid)
 
 
 def modified_of(place: Place) -> str | None:
@@ -228,7 +228,7 @@ def _name_user(number: int) -> str:
 
 
 @functools.lru_cache(maxsize=1024)
-def _name_group(number: int) -> str:
+def identify_group(number: int) -> str:
     try:
         return grp.getgrgid(number).gr_name
     except KeyError:
