@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import random
 import sys
@@ -22,6 +23,16 @@ from token_host import TokenHost
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 
+_DIE_AFTER_REMOVAL = """
+import itertools, os
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
+def destroy(item, real=key_pairs.destroy_object, counter=itertools.count(1)):
+    real(item)
+    if next(counter) == {}:
+        os._exit(9)
+key_pairs.destroy_object = destroy
+"""
+
 
 def test_a_killed_switch_is_finished_by_the_next(tmp_path: Path) -> None:
     """On SoftHSM, where a key gets another label only as another object."""
@@ -35,14 +46,15 @@ def test_a_killed_switch_is_finished_by_the_next(tmp_path: Path) -> None:
     groups = {"key_owner": "mail1", "recovery_groups": scene.groups()}
     host.machine.run("private_key", keys=key_options(keys, "private_key"))
     rotated = key_options(keys, "key_rotation")
-    for dummy in range(soak.times(3)):
+    # A switch removes four pairs: die between the halves of each, then at random moments.
+    for removal in itertools.chain((1, 3, 5, 7), [0] * soak.times(3)):
         key_ids = [row["key_id"] for row in host.machine.run("key_rotation_info", keys=rotated)["results"]]
         rows = host.machine.run("key_rotation_info", keys=rotated, key_ids=key_ids)["results"]
         coming = successor_keys(keys, rows, rotated)
         made = host.machine.run("private_key", keys=key_options(coming, "private_key"))["results"]
         archived = host.machine.run("key_archive", keys=key_options(coming, "key_archive"), **groups)["results"]
         assert archived[0]["key_id"] == made[0]["key_id"]
-        _kill_a_switch(host, rotated)
+        _kill_a_switch(host, rotated, removal)
         done = host.machine.run("key_rotation", keys=rotated)
         assert done["changed"], done
         host.machine.run("key_rotation", keys=rotated, state="announced")
@@ -56,17 +68,18 @@ class Killed(Exception):
     """The host's process is gone."""
 
 
-def _kill_a_switch(host: token_scene.Host, rotated: list[dict]) -> None:
-    """kill -9 of the host's process at a random moment after it has begun."""
+def _kill_a_switch(host: token_scene.Host, rotated: list[dict], removal: int) -> None:
+    """End the host's process after that many removed objects; for 0, at a random moment after it has begun."""
     begun = host.machine.folder / "state" / "rotations"
 
     def step(flow: str, task: list) -> dict:
         if task[2] != "switch":
             return whole(flow, task)
-        with host.store.process([sys.executable, "-c", tokens._STEP]) as process:
+        with host.store.process([sys.executable, "-c", _DIE_AFTER_REMOVAL.format(removal) + tokens._STEP]) as process:
             assert process.stdin is not None
             process.stdin.write(json.dumps({"flow": flow, "task": task}))
             process.stdin.close()
+            assert not removal or process.wait(120) == 9
             while process.poll() is None and not (begun.exists() and list(begun.iterdir())):
                 time.sleep(0.005)
             time.sleep(random.uniform(0, 0.3))

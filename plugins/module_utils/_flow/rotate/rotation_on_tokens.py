@@ -254,20 +254,28 @@ def _give_label(key: _Key, token: OpenToken, key_id: str, before: str, after: st
     """Nothing where the key has its label; what a killed run left beside it goes."""
     pairs = {label: _find_pair(token, key_id, label) for label in (before, after)}
     pair = pairs[before]
+    for label in (before, after):
+        _remove_lone_half(token, key_id, label)
     if pair is None:
         return
     if pairs[after] is not None:
         key_pairs.destroy(pair)
     elif renaming.find_obstacle(pair.private, token.copies) is None:
-        for half in token.objects:  # the public half alone, which a killed run has written
-            if half.kind == "public_key" and (half.label, half.key_id) == (after, key_id):
-                key_pairs.destroy_object(half)
         facts = token_facts.facts_of(pair.private)
         wanted = renaming.Named(pair, str(facts.bound_usage), facts.algorithm, after, token_halves.prove)
         renaming.rename(token.session, token.facts.label, token.copies, wanted)
     elif _only_signs(pair.private):
         key_pairs.destroy(pair)
     token.survey(in_full=True)
+
+
+def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
+    """Remove a public key that a killed run has written, wholly or in part, or left of a destroyed pair."""
+    for half in token.objects if _find_pair(token, key_id, label) is None else ():
+        is_own = half.key_id == key_id or (half.key_id is None and half.object_id == key_id[:40])
+        if half.kind == "public_key" and half.label == label and is_own:
+            key_pairs.destroy_object(half)
+            token.objects = [other for other in token.objects if other is not half]
 
 
 def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
@@ -296,6 +304,7 @@ def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str])
     if key.begun is None or key.token is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
     old_id = key.begun.old_key_id
+    _remove_lone_half(key.token, old_id, names.old_of(key.label, old_id))
     pair = _find_pair(key.token, old_id, names.old_of(key.label, old_id))
     if pair is not None and not _may_encrypt(pair.private):
         if _only_signs(pair.private) and old_id not in recorded and _receipts.read_receipt(state_dir, old_id) is None:
