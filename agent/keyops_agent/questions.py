@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import SHARE_PURPOSES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decision_approval,
     decisions,
@@ -72,6 +71,7 @@ def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
     lines = [
         f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
         f"Reason: {request.reason}",
+        f"The requester is the person who made this request on {request.host}. The officer knows who that is.",
         f"Archived from: {_list(f'{item.host}:{item.place}' for item in valid)}",
         *([f"Going to: {_list(filter(None, request.places))}"] if any(request.places) else []),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
@@ -187,8 +187,7 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
 def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
     group = {"name": step.group, "threshold": step.threshold, "agents": [one.as_option() for one in step.new_agents]}
     options: dict = {"new_group": group, "prover": step.prover, "lost": None, "successor": None, "minimum_threshold": 1}
-    new, concerned = change_options.read(options)[0], _Concerned(vault, "", step.group)
-    assert isinstance(new, NewGroup)
+    new, concerned = change_options.read_new_group(options)[0], _Concerned(vault, "", step.group)
     recipient, codes = concerned.find(step.recipient_id), [("the officer", new.agent_id)]
     what = "help change" if step.name == "reshare" else "take your shares in the changed group"
     names = ", ".join(agent.name for agent in new.agents)

@@ -67,8 +67,7 @@ class Rounds:
     def ask_next(self) -> bool:
         """Add the letters of the round that is due; returns False if only the completion is left."""
         change = self._change
-        maker = change.helpers[0] if change.helpers else change.leaving
-        assert maker
+        maker = change.leaving if change.leaving and not change.helpers else change.helpers[0]
         receivers = [change.receiver] if change.leaving else change.difference.desired.group.agents
         made = {agent: self._read(paths.handover, agent.agent_id, [maker]) for agent in receivers}
         sources = {place: self._list_sources(place) for place in self._places}

@@ -30,6 +30,11 @@ def read(params: dict) -> tuple[Successor | NewGroup, dict[str, bytes]]:
         return successor, {successor.agent_id: layer} if layer else {}
     if params["lost"] is not None or params["successor"] is not None:
         raise OptionError("new_group: replaces the whole group; leave out lost and successor")
+    return read_new_group(params)
+
+
+def read_new_group(params: dict) -> tuple[NewGroup, dict[str, bytes]]:
+    """As ``read``, from ``new_group``, ``prover`` and ``minimum_threshold``."""
     try:
         (group,) = parse_groups([params["new_group"]], params["minimum_threshold"], None)
     except RecoveryGroupError as error:
