@@ -221,7 +221,7 @@ def _have_agreed(group: RecordedGroup, word: Word, recipient: RecordedAgent, sta
     """Whether m agents, the recipient among them, have named this successor of the lost agent or of the group."""
     purpose = {"agent_id": word.agent_id, "successor": word.successor, "recipient_id": recipient.agent_id}
     said = {agent.agent_id: statements.get((word.successor.agent_id, agent.agent_id), ()) for agent in group.agents}
-    poll = Poll(Handover, purpose, excluded={word.agent_id}, envelopes=said)  # whoever has a lost key has no vote
+    poll = Poll(Handover, purpose, excluded={word.agent_id}, envelopes=said)  # the lost agent has no vote
     return count_votes(group, poll, granted=[recipient]).has_quorum
 
 

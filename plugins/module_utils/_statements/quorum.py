@@ -9,6 +9,8 @@
 3. Exclusion: the excluded have no vote, whichever of their two keys is named.
 4. One signing key has one vote, however often a group lists it.
 5. Threshold: the group's, as the record has it.
+
+Whether there are enough *shares* to decrypt a key is a separate question (``released_shares.py``).
 """
 
 from __future__ import annotations

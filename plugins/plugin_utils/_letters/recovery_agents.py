@@ -256,7 +256,9 @@ class _Round:
                 *(f"  {'send' if row['new'] else 'sent'}: {path}" for path in row["files"]),
             ]
         lines += [f"Code for {what}; tell it by telephone: {code}" for what, code in codes.items()]
-        if letters:
+        if letters and check_mode:
+            lines.append("(check mode) No letter was written. Run without --check to write the new ones.")
+        elif letters:
             lines.append(f"Save the replies in {directory}/inbox." if directory else "Each runs: keyops-agent answer")
         converged = not (letters or problems or agenda.completions)
         lines += [*problems, *(["The vault and the inventory agree."] if converged else [])]

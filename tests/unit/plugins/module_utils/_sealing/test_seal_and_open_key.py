@@ -64,8 +64,7 @@ def test_every_quorum_of_every_group_opens_and_nothing_less(
     sealed = seal_key.seal(key, "key_agreement", "Zoë", groups)
     for place, (threshold, _count) in enumerate(numbers):
         shares = _shares(sealed, place, cast)
-        quorums = list(itertools.combinations(shares, threshold))
-        for quorum in random.sample(quorums, min(4, len(quorums))):
+        for quorum in itertools.combinations(shares, threshold):
             assert open_key.combine_and_open(sealed.message, sealed.digest, list(quorum)) == key.pkcs8
         for fewer in ([], shares[: threshold - 1], shares[: threshold - 1] * 2):
             with pytest.raises(QuorumNotReached):
