@@ -75,6 +75,9 @@ ALLOWED_EXTENDED_KEY_USAGES = {
 NONSIGNING_EXTENDED_KEY_USAGES = frozenset(EXTENDED_KEY_USAGES[name] for name in _ENCRYPTION)
 
 _EFS = frozenset({EXTENDED_KEY_USAGES["msEFS"], EXTENDED_KEY_USAGES["msEFSRecovery"]})
+_TLS = frozenset({EXTENDED_KEY_USAGES["serverAuth"], EXTENDED_KEY_USAGES["clientAuth"]})
+#: What a TLS handshake may do with a key in addition to signing. Neither protects stored data.
+TLS_EXCHANGE_BITS = frozenset({"keyEncipherment", "keyAgreement"})
 
 #: The bits of the keyUsage extension that do not sign.
 NONSIGNING_BITS = frozenset({"keyEncipherment", "dataEncipherment", "keyAgreement", "encipherOnly", "decipherOnly"})
@@ -135,6 +138,16 @@ def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | No
         is_authority: of the certificate.
     """
     return key_usage is None and not is_authority and bool(purposes) and _list_dotted(purposes) <= _EFS
+
+
+def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> bool:
+    """Whether a certificate limits its key to TLS, and lets it sign there: the usage ``authentication``.
+
+    Its only extended key usages are serverAuth and clientAuth. Its key usage is absent, or is digitalSignature, perhaps
+    with keyEncipherment or keyAgreement. Arguments as in ``is_for_efs``.
+    """
+    signs = key_usage is None or set(key_usage) - TLS_EXCHANGE_BITS == {"digitalSignature"}
+    return signs and bool(purposes) and _list_dotted(purposes) <= _TLS
 
 
 def list_beyond_encryption(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> tuple[str, ...]:
