@@ -395,6 +395,15 @@ results:
               type: str
               returned: always
               sample: '2031-01-01T00:00:00Z'
+        certified_usages:
+          description:
+            - The usages that the key's certificates and CSRs show. One that allows everything shows none.
+            - A certificate for C(serverAuth) or C(clientAuth) only shows V(authentication), even if it allows
+              C(keyEncipherment) or C(keyAgreement) in addition to C(digitalSignature).
+          type: list
+          elements: str
+          returned: success
+          sample: [authentication]
         ssh_uses:
           description: Files of SSH that contain the public key, at most 32.
           type: list

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certified_usages, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     CertificateSeen,
     KeySeen,
@@ -25,9 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 
 #: What else is stated is no usage, and states nothing.
 _KNOWN = frozenset((*USAGE_BITS, CONFLICT))
-SIGNING_BITS = frozenset({"digitalSignature", "nonRepudiation", "contentCommitment", "keyCertSign", "cRLSign"})
-_TRANSPORT = frozenset({"keyEncipherment", "dataEncipherment"})
-_AGREEMENT = frozenset({"keyAgreement", "encipherOnly", "decipherOnly"})
 #: Beside the bits of the usage itself: an authority's key answers OCSP and signs its own requests.
 _ALSO = {
     "certificate_signing": frozenset({"digitalSignature"}),
@@ -36,10 +33,6 @@ _ALSO = {
     "key_transport": frozenset(),
     "key_agreement": frozenset({"encipherOnly", "decipherOnly"}),
 }
-_AUTHENTICATION = frozenset(
-    {"serverAuth", "clientAuth", "ipsecIKE", "secureShellClient", "secureShellServer", "smartcardLogon"}
-    | {"pkinitClient", "pkinitKdc"}
-)
 
 
 @dataclass(frozen=True)
@@ -97,21 +90,9 @@ def _list_stated(key: KeySeen, vault: VaultSeen | None) -> Iterable[tuple[str, s
 
 def read_certificate_usages(certificate: CertificateSeen, algorithm: str | None) -> frozenset[str]:
     """The usages that a certificate or request for a key of this type shows; none when it allows everything."""
-    if _is_for_efs(certificate):
-        return usages.NONSIGNING & frozenset(_algorithms.usages_of(algorithm or ""))
-    bits, purposes = frozenset(certificate.key_usage or ()), frozenset(certificate.extended_key_usage or ())
-    shown = set()
-    if bits & {"keyCertSign", "cRLSign"}:
-        shown.add("certificate_signing")
-    elif bits & SIGNING_BITS:
-        shown.add("authentication" if purposes & _AUTHENTICATION else "signature")
-    if bits & _TRANSPORT:
-        shown.add("key_transport")
-    if bits & _AGREEMENT:
-        shown.add("key_agreement")
-    if not bits and purposes & _AUTHENTICATION:
-        shown.add("authentication")
-    return frozenset(shown)
+    return certified_usages.read(
+        certificate.key_usage, certificate.extended_key_usage, algorithm, _is_for_efs(certificate)
+    )
 
 
 def _is_for_efs(certificate: CertificateSeen) -> bool:
@@ -123,6 +104,8 @@ def _is_for_efs(certificate: CertificateSeen) -> bool:
 def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ...]:
     """What a certificate allows that a key of this usage is not for, as people read it."""
     allowed = USAGE_BITS[usage] | _ALSO[usage]
+    if usage == "authentication" and usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
+        return ()
     if certificate.key_usage is None or not certificate.key_usage:
         allows_all = certificate.kind == "certificate" and usage in usages.NONSIGNING and not _is_for_efs(certificate)
         return ("everything, for it has no key usage",) if allows_all else ()

@@ -18,6 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import (
     ANY_EXTENDED_KEY_USAGE,
     EXTENDED_KEY_USAGES,
+    TLS_EXCHANGE_BITS,
+    is_for_tls,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule, Violation
 
@@ -190,7 +192,19 @@ def judge_certificate(
     for kind, have in (("key_usage", key_usage), ("extended_key_usage", extended_key_usage)):
         if have is not None:
             violations += _judge_purposes(rules, usage, kind, have)
+    if key_usage is not None and is_for_tls(key_usage or None, extended_key_usage):
+        violations += _judge_tls(rules, usage, key_usage)
     return tuple(violations)
+
+
+def _judge_tls(rules: Mapping[str, Rule], usage: str | None, key_usage: Sequence[str]) -> list[Violation]:
+    rule = rules.get("certificate_tls_key_exchange")
+    # Without a key usage, a certificate allows both.
+    allowed = sorted(TLS_EXCHANGE_BITS.intersection(key_usage or TLS_EXCHANGE_BITS))
+    if rule is None or rule.value != "never" or not allowed:
+        return []
+    text = f"the TLS certificate allows {' and '.join(allowed)}"
+    return [_make_violation(rule, usage, text, "have one issued whose only key usage is digitalSignature", "set to")]
 
 
 def _judge_validity(

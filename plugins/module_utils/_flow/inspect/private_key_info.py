@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    certified_usages,
     eligibility,
     evidence_gathering,
     folder_certificates,
@@ -244,10 +245,19 @@ def _make_evidence_row(known: Evidence, receipt: Receipt | None) -> dict:
     certificates = [(key, True) for key in known.named] + [(key, False) for key in known.nearby[:_MOST_REPORTED]]
     return {
         "certificates": [_make_certificate_row(key, named, known.facts.key_id) for key, named in certificates],
+        "certified_usages": _list_certified_usages(known),
         "ssh_uses": list(known.ssh_uses[:_MOST_REPORTED]),
         "receipt": receipt
         and {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number},
     }
+
+
+def _list_certified_usages(known: Evidence) -> list[str]:
+    shown = (
+        certified_usages.read(own.key_usage, own.extended_key_usage, known.facts.algorithm, own.is_for_efs)
+        for own in known.own
+    )
+    return sorted(frozenset().union(*shown))
 
 
 def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> dict:

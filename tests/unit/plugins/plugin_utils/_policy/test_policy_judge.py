@@ -180,6 +180,29 @@ def test_purposes(usage: str, key_usage: list, purposes: list, broken: list[str]
     assert names(violations) == [f"certificate_{name}" for name in broken]
 
 
+@pytest.mark.parametrize(
+    ("key_usage", "purposes", "is_forbidden"),
+    [
+        (["digitalSignature", "keyEncipherment"], ["serverAuth"], True),
+        (["digitalSignature", "keyAgreement"], ["1.3.6.1.5.5.7.3.2"], True),
+        ((), ["serverAuth"], True),
+        (["digitalSignature"], ["serverAuth", "clientAuth"], False),
+        (["keyEncipherment"], ["emailProtection"], False),
+        (None, ["serverAuth"], False),
+    ],
+)
+def test_key_exchange_in_tls(key_usage: list | None, purposes: list, is_forbidden: bool) -> None:
+    def judge(rules: policy_loading.Policy) -> list[str]:
+        return names(
+            policy_judge.judge_certificate(rules, "authentication", key_usage=key_usage, extended_key_usage=purposes)
+        )
+
+    rule = "certificate_tls_key_exchange"
+    assert judge(policy("authentication", **{rule: "never"})) == [rule] * is_forbidden
+    assert judge(policy("authentication", **{rule: "allowed"})) == []
+    assert [judge(policy_loading.load_profile(name)) for name in policy_loading.PROFILES] == [[]] * 4
+
+
 def test_a_message_names_rule_value_source_and_remedy() -> None:
     (violation,) = policy_judge.judge_algorithm(policy_loading.load_profile("cabf-smime"), "signature", "rsa-1024")
     for part in (violation.rule, "rsa-2048+", "set by cabf-smime", "section 6.1.5", violation.remedy):

@@ -1,0 +1,47 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The usages that a certificate or CSR shows. This describes a key; only eligibility.py decides about archiving."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+
+_SIGNING_BITS = frozenset({"digitalSignature", "nonRepudiation", "contentCommitment"})
+_TRANSPORT = frozenset({"keyEncipherment", "dataEncipherment"})
+_AGREEMENT = frozenset({"keyAgreement", "encipherOnly", "decipherOnly"})
+_AUTHENTICATION = frozenset(usages.ALLOWED_EXTENDED_KEY_USAGES["authentication"])
+
+
+def read(
+    key_usage: Collection[str] | None, purposes: Collection[str] | None, algorithm: str | None, is_for_efs: bool
+) -> frozenset[str]:
+    """The usages that these extensions show for a key of this algorithm; none if they allow everything.
+
+    Args:
+        key_usage: names of the bits, or None without the extension.
+        purposes: extended key usages, as names or dotted OIDs, or None without the extension.
+        is_for_efs: the result of ``usages.is_for_efs``; false for a CSR.
+    """
+    if is_for_efs:
+        return usages.NONSIGNING & frozenset(_algorithms.usages_of(algorithm or ""))
+    if usages.is_for_tls(key_usage, purposes):
+        return frozenset({"authentication"})
+    bits = frozenset(key_usage or ())
+    authenticates = any(usages.name_extended_key_usage(purpose) in _AUTHENTICATION for purpose in purposes or ())
+    shown = set()
+    if bits & {"keyCertSign", "cRLSign"}:
+        shown.add("certificate_signing")
+    elif bits & _SIGNING_BITS:
+        shown.add("authentication" if authenticates else "signature")
+    if bits & _TRANSPORT:
+        shown.add("key_transport")
+    if bits & _AGREEMENT:
+        shown.add("key_agreement")
+    if not bits and authenticates:
+        shown.add("authentication")
+    return frozenset(shown)
