@@ -21,6 +21,7 @@ action_groups:
     - provisioned_keys
     - fleet_audit
     - fleet_report
+    - key_adoption
     - csr
     - hsm_certificate
     - hsm_info

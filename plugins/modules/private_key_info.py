@@ -117,6 +117,11 @@ options:
             signatures with them.
         type: bool
         default: false
+      propose:
+        description:
+          - Whether to return RV(proposals). Java's default password C(changeit) is then tried, too.
+        type: bool
+        default: false
       passphrases:
         description:
           - Passphrases to try on the PKCS#12 files and encrypted keys of the search, for their public facts.
@@ -390,6 +395,11 @@ results:
               description: The subject (RFC 4514).
               type: str
               returned: always
+            not_before:
+              description: When its validity period starts. V(null) for a certificate request.
+              type: str
+              returned: always
+              sample: '2026-01-01T00:00:00Z'
             not_after:
               description: When it ends. V(null) for a certificate request.
               type: str
@@ -659,6 +669,30 @@ public_keys:
       of DER (SubjectPublicKeyInfo). Those of RV(results) are not repeated here.
   returned: with O(search)
   type: dict
+proposals:
+  description: One item per key that O(search) has found, for M(keyops.lifecycle.key_adoption).
+  returned: with O(search.propose)
+  type: list
+  elements: dict
+  contains:
+    item:
+      description: An item of C(keyops_keys) that describes the key as it is, as far as that is known.
+      type: dict
+      returned: always
+    obstacles:
+      description: Why the item cannot be used as it is, one sentence each.
+      type: list
+      elements: str
+      returned: always
+    notes:
+      description: The evidence for the usage, and what else to review.
+      type: list
+      elements: str
+      returned: always
+    protection:
+      description: V(java_default) for a keystore with Java's default password, V(passphrase) for any other, or V(null).
+      type: str
+      returned: always
 searched:
   description: What the search has done.
   returned: with O(search)
@@ -716,6 +750,7 @@ ARGUMENT_SPEC = {
             "max_seconds": {"type": "int", "default": 300},
             "max_results": {"type": "int", "default": 5000},
             "contents": {"type": "bool", "default": False},
+            "propose": {"type": "bool", "default": False},
             "passphrases": {
                 "type": "list",
                 "elements": "dict",

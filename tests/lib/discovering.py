@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 import subprocess
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -26,11 +27,11 @@ _DEFAULTS = {
 _BLOCK = re.compile(rb"  [0-9]+: (Pkey|Certificate)\n(-----BEGIN .*?-----END [A-Z ]+-----)", re.S)
 
 
-def look(*folders: object, state: object = "/nonexistent", **options: object) -> dict:
+def look(*folders: object, state: object = "/nonexistent", keys: Sequence[dict] = (), **options: object) -> dict:
     """What the module returns for a search; its passphrases are texts here."""
     options["passphrases"] = [{"passphrase": text} for text in options.get("passphrases", ())]
     search = {**_DEFAULTS, **options, "paths": [str(folder) for folder in folders]}
-    params = {"keys": [], "search": search, "state_dir": str(state), "authorized_keys": [], "tokens": []}
+    params = {"keys": list(keys), "search": search, "state_dir": str(state), "authorized_keys": [], "tokens": []}
     result = private_key_info.run(HostTask(params))
     return {"results": result.results, **result.extra}
 

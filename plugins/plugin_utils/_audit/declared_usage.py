@@ -15,8 +15,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certified_usages, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     CertificateSeen,
     KeySeen,

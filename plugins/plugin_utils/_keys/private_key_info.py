@@ -43,7 +43,7 @@ def _list_bounds(params: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
     most = max((params.get("search") or {}).get("max_results") or _ROWS, 1)
     # The keys that the search finds, those on each token, and those that are named.
     yield "results", most * (1 + len(params.get("tokens") or ())) + len(params.get("keys") or ())
-    for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at"):
+    for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at", "proposals"):
         yield name, most
     yield "receipts", most * _RECEIPTS
     yield "public_keys", most * _PUBLIC_KEYS

@@ -7,14 +7,8 @@ keyops_audit_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
 keyops_audit_exclude: []
 keyops_audit_search: {}
 keyops_audit_tokens: []
-# Beside the inventory; where that is a folder, beside this folder, in which Ansible would read every file as an inventory.
-keyops_audit_dir: >-
-  {%- set place = namespace(folder=inventory_dir | default('', true) | string) -%}
-  {%- for source in ansible_inventory_sources | default([]) | select('directory') | sort | reverse
-        if (place.folder ~ '/').startswith(source.rstrip('/') ~ '/') -%}
-  {%- set place.folder = source.rstrip('/') | dirname -%}
-  {%- endfor -%}
-  {{ (place.folder.rstrip('/') ~ '/keyops-audit') if place.folder.startswith('/') else '' }}
+keyops_audit_dir: "{{ (__keyops_audit_parent ~ 'keyops-audit') if __keyops_audit_parent else '' }}"
+keyops_adopt_dir: "{{ (__keyops_audit_parent ~ 'keyops-adopt') if __keyops_audit_parent else '' }}"
 keyops_audit_trust_anchors: []
 keyops_audit_expiring_within: 30d
 keyops_audit_weak_keys: auto

@@ -64,6 +64,11 @@ argument_specs:
           - It must be given where the inventory is no file, and must not lie in a folder that is the inventory, since Ansible
             reads all files there.
         type: path
+      keyops_adopt_dir:
+        description: >-
+          Directory on the controller where the playbook adopt writes C(HOST.yml), an absolute path. The default is
+          C(keyops-adopt) next to the inventory. The restrictions of O(keyops_audit_dir) apply.
+        type: path
       keyops_audit_trust_anchors:
         description: Certificates of authorities (PEM). What they let sign freezes an archived key.
         type: list

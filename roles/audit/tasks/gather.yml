@@ -6,9 +6,7 @@
 - name: Look at the keys of the host
   keyops.lifecycle.private_key_info:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
-    search: >-
-      {{ {'paths': keyops_audit_paths, 'exclude': keyops_audit_exclude, 'contents': true,
-          'missing_paths': 'ignore' if keyops_audit_paths == __keyops_audit_usual_paths else 'tell'} | combine(keyops_audit_search) }}
+    search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
     tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_audit_gathered

@@ -16,3 +16,14 @@ __keyops_audit_read_by_ansible: >-
         and '/.' not in (__keyops_audit_folder | realpath)[source | length:] -%}
   {%- if loop.first -%}{{ source }}{%- endif -%}
   {%- endfor -%}
+# Beside the inventory; where that is a folder, beside this folder, in which Ansible would read every file as an inventory.
+__keyops_audit_parent: >-
+  {%- set place = namespace(folder=inventory_dir | default('', true) | string) -%}
+  {%- for source in ansible_inventory_sources | default([]) | select('directory') | sort | reverse
+        if (place.folder ~ '/').startswith(source.rstrip('/') ~ '/') -%}
+  {%- set place.folder = source.rstrip('/') | dirname -%}
+  {%- endfor -%}
+  {{ (place.folder.rstrip('/') ~ '/') if place.folder.startswith('/') else '' }}
+__keyops_audit_search: >-
+  {{ {'paths': keyops_audit_paths, 'exclude': keyops_audit_exclude,
+      'missing_paths': 'ignore' if keyops_audit_paths == __keyops_audit_usual_paths else 'tell'} | combine(keyops_audit_search) }}

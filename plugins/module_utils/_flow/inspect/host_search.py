@@ -35,6 +35,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_wal
 
 #: Bytes of a certificate that is returned whole.
 _LARGEST_CONTENT = 32 * 1024
+#: The documented default of Java's keystores, which is no secret.
+JAVA_PASSPHRASE = "changeit"  # noqa: S105
 
 
 @dataclass(frozen=True)
@@ -68,13 +70,14 @@ def run(options: dict | None, places: ssh.SshPlaces) -> Searched | None:
         if options[bound] < 1:
             raise OptionError(f"search.{bound}: at least 1")
     folders, missing = _sort_folders(options)
+    passphrases = [entry["passphrase"] for entry in options["passphrases"]]
     start = time.monotonic()
     inventory = search.run(
         search.Wanted(
             tuple(folders),
             Bounds(options["one_file_system"], options["max_files"], start + options["max_seconds"]),
             options["max_results"],
-            tuple(entry["passphrase"] for entry in options["passphrases"]),
+            (*passphrases, JAVA_PASSPHRASE) if options.get("propose") else tuple(passphrases),
             places,
             options["recursive"],
             tuple(options["exclude"]),

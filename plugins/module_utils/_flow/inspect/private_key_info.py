@@ -8,6 +8,7 @@
 2. Read the public facts of the named keys, and of those on the searched tokens (inspected_tokens.py); what cannot be
    read is reported per key.
 3. Gather the evidence about all of them in one pass, and judge each as archiving would.
+4. With ``search.propose``, describe each key that was found as an item of ``keyops_keys`` (proposals.py).
 
 Results hold public facts only. A key that cannot be read is no failure: finding such keys is what this is for.
 """
@@ -21,7 +22,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Place
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal, KeyopsError, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import host_search
@@ -32,7 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    certified_usages,
     eligibility,
     evidence_gathering,
     folder_certificates,
@@ -101,12 +101,24 @@ def run(task: HostTask) -> FlowResult:
     left_out = [*searched.findings.not_looked_at, *host_search.explain_not_returned(searched)] if searched else []
     receipts, unreadable = _receipts.read_all(state_dir) if searched else ([], [])
     left_out += tokens.not_looked_at if tokens else ()
-    not_looked_at = list(dict.fromkeys([*left_out, *unreadable, *gathered.not_looked_at]))
     shown = [{name: value for name, value in asdict(each).items() if name != "place"} for each in receipts]
     more = {"receipts": shown} if searched else {}
+    if searched and params["search"].get("propose"):
+        more["proposals"] = _propose(searched, gathered, state_dir, left_out)
+    not_looked_at = list(dict.fromkeys([*left_out, *unreadable, *gathered.not_looked_at]))
     return FlowResult(
         False, results, extra={**host_search.make_return_values(searched), **more, "not_looked_at": not_looked_at}
     )
+
+
+def _propose(
+    searched: host_search.Searched, gathered: evidence_gathering.Gathered, state_dir: str, problems: list[str]
+) -> list[dict]:
+    # Not at the top: audits need none of it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import proposals
+
+    evidence = {known.facts.key_id: known for known in gathered.evidence}
+    return proposals.propose(searched.inventory, evidence, state_dir, problems)
 
 
 def _look_at_tokens(task: HostTask) -> Any:
@@ -262,9 +274,10 @@ def _list_certified_usages(known: Evidence) -> list[str]:
 
 def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> dict:
     purposes = key.extended_key_usage
+    described = describe.describe_certificate(key) if key.kind == "certificate" else describe.request(key)
     return {
         **{"source": key.source, "kind": key.kind, "named": named, "for_this_key": key.key_id == key_id},
         "key_usage": None if key.key_usage is None else list(key.key_usage),
         "extended_key_usage": None if purposes is None else [usages.name_extended_key_usage(oid) for oid in purposes],
-        **describe.describe_subject_and_end(key),
+        **{name: described.get(name) for name in ("subject", "not_before", "not_after")},
     }

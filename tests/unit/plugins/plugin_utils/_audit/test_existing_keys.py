@@ -65,3 +65,17 @@ def test_a_tls_key_that_is_declared_to_decrypt_is_a_finding(audit, tmp_path):
     pair = existing_keys.issue(tmp_path / "www", *TLS, algorithm=RSA)
     declared = {"web1": [{"key": str(pair.key), "usage": "key_transport", "archive": False}]}
     assert list_ids(audit({"web1": discovering.look(tmp_path)}, declared=declared)) == ["KL008"]
+
+
+def test_keys_that_live_in_a_combined_file_or_a_keystore(audit, tmp_path):
+    """The keystore's certificate is encrypted, so only the declared passphrase shows it."""
+    searched = tmp_path / "etc"
+    pair = existing_keys.issue(tmp_path / "shop", *TLS)
+    combined = existing_keys.join(searched / "shop.pem", pair.certificate, pair.key)
+    keystore = existing_keys.add_to_keystore(searched / "app.p12", password="not the default")
+    keys = [{"key": str(combined)}, {"key": str(keystore), "passphrase": "not the default"}]
+    found = discovering.look(searched, keys=keys)
+    items = [{**key, "certificate": key["key"], "usage": "authentication", "request": {}} for key in keys]
+    options = {"hosts": {"web1": found}, "declared": {"web1": items}}
+    assert list_ids(audit(**options, policy="default")) == []
+    assert list_ids(audit(**options, policy={"all_usages": {"certificate_max_validity": "90d"}})) == ["KL023"] * 2

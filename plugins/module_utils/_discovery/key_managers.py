@@ -1,0 +1,42 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Which other tool manages a key file: by the tool's usual paths, and for certmonger by its tracking requests."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
+
+CERTMONGER_REQUESTS = "/var/lib/certmonger/requests"
+_TRACKED = re.compile(rb"^key_storage_location=(/.+)$", re.MULTILINE)
+_PATHS = {
+    "certbot": r"/letsencrypt/|/archive/[^/]+/privkey[0-9]+\.pem$|_key-certbot\.pem$",
+    "certmonger": r"/certmonger/",
+    "acme.sh": r"/\.acme\.sh/",
+    "dehydrated": r"/dehydrated/",
+    "Caddy": r"/caddy/(?:certificates|acme|pki)/",
+    "Kubernetes": r"/kubernetes/pki/|/kubelet/",
+    "Puppet": r"/puppet/ssl/",
+    "the package ssl-cert": r"/ssl-cert-snakeoil\.key$",
+}
+
+
+def read_tracked(problems: list[str]) -> frozenset[str]:
+    """The real paths of the keys that certmonger tracks; ``problems`` gets a sentence for what cannot be read."""
+    paths = [os.path.join(CERTMONGER_REQUESTS, name) for name in reading.names(CERTMONGER_REQUESTS, problems)]
+    return frozenset(
+        os.path.realpath(os.fsdecode(location))
+        for _path, content in reading.read_present(paths, reading.MAX_SIZE, problems)
+        for location in _TRACKED.findall(content)
+    )
+
+
+def find(path: str, tracked: frozenset[str]) -> str | None:
+    """The name of the tool that manages the key file, or None."""
+    if os.path.realpath(path) in tracked:
+        return "certmonger"
+    return next((name for name, pattern in _PATHS.items() if re.search(pattern, path)), None)

@@ -1,0 +1,123 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The usage and the CSR options that an existing key's certificate implies. Nothing is guessed.
+
+Only the key, its receipt and its chosen certificate can establish a usage. Any other certificate or CSR, which anybody
+may have put on the host, can only contradict it.
+"""
+
+from __future__ import annotations
+
+import warnings
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.certificate_choice import CertificateFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    UnknownUsageRefused,
+    UsageConflictRefused,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    eligibility,
+    request_profiles,
+    usages,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    note_missing_library(error)
+
+_EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
+_SECOND_KEY = "use one key per usage (docs/usage.md)"
+
+
+def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
+    """The key's usage, and a sentence with the evidence for it.
+
+    Raises:
+        ArchiveRefusal: the usage is unknown or ambiguous, or the key decrypts and cannot be archived.
+        AlgorithmError: a key of this type cannot have the usage.
+    """
+    usage, source = _find_stated(evidence) or _find_certified(evidence, chosen)
+    # Certificates do not reliably distinguish the signing usages.
+    compatible = usages.SIGNING if usage in usages.SIGNING else {usage}
+    for certificate in evidence.own:
+        if not _read(certificate, evidence) <= compatible:
+            raise UsageConflictRefused(
+                f"the key is dual-use: {certificate.source} has {_show(certificate)}; {_SECOND_KEY}"
+            )
+    _algorithms.check_usage(usage, evidence.facts.algorithm)
+    if usage in usages.NONSIGNING:
+        eligibility.judge(replace(evidence, declared_usage=usage))
+    return usage, f"{usage}: {source}"
+
+
+def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
+    if evidence.facts.bound_usage == CONFLICT:
+        raise UsageConflictRefused(f"the key file states several usages; {_SECOND_KEY}")
+    stated = (
+        (evidence.facts.bound_usage, "the key file states it"),
+        (evidence.receipt_usage, "the receipt of its archive states it"),
+        (_algorithms.find_usage_of_type(evidence.facts.algorithm), "the algorithm allows no other"),
+    )
+    return next(((usage, source) for usage, source in stated if usage), None)
+
+
+def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
+    if chosen is None:
+        raise UnknownUsageRefused("no certificate file of root or the key's owner shows its usage; set usage")
+    shown = _read(chosen.leaf, evidence)
+    if not shown:
+        raise UnknownUsageRefused(f"its usage is unknown: the certificate has {_show(chosen.leaf)}; set usage")
+    return min(shown), f"the certificate has {_show(chosen.leaf)}"
+
+
+def _read(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
+    return certified_usages.read(
+        certificate.key_usage, certificate.extended_key_usage, evidence.facts.algorithm, certificate.is_for_efs
+    )
+
+
+def _show(certificate: CertificateFacts) -> str:
+    bits, purposes = ", ".join(certificate.key_usage or ()), ", ".join(_name_purposes(certificate))
+    return f"keyUsage {bits or '(none)'} and extendedKeyUsage {purposes or '(none)'}"
+
+
+def _name_purposes(certificate: CertificateFacts) -> list[str]:
+    return [usages.name_extended_key_usage(oid) for oid in dict.fromkeys(certificate.extended_key_usage or ())]
+
+
+def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> dict:
+    """The members of ``request`` that ask for the same subject, names and purposes again.
+
+    Raises:
+        OptionError: a CSR cannot ask for exactly these.
+    """
+    subject = describe.describe_certificate(certificate)["subject"] or ""
+    request = {
+        "subject": subject.replace(_EMAIL_ADDRESS, "emailAddress="),
+        "extended_key_usage": _name_purposes(certificate),
+        "certificate_authority": usage == "certificate_signing",
+    }
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # about nonconforming certificates; the comparison below decides
+            parsed = x509.load_der_x509_certificate(certificate.der)
+            request["subject_alt_name"] = list(request_profiles.alternatives_of(parsed))
+            if request_profiles.read_wanted(request, usage, key.key_id, key.algorithm).subject != parsed.subject:
+                raise OptionError("subject: it cannot be written as text")
+    except (
+        *(OptionError, ValueError, TypeError),
+        *(x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType),
+    ) as error:
+        raise OptionError(f"a CSR cannot repeat its certificate ({error}); write request by hand") from error
+    return {name: value for name, value in request.items() if value}

@@ -1,0 +1,94 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Write the keys that a host already has as an inventory file."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: key_adoption
+short_description: Write a host's existing keys as keyops_keys, for review
+version_added: 0.1.0
+description:
+  - Runs on the controller only, once per host, so do not delegate it. It writes the proposals of
+    M(keyops.lifecycle.private_key_info) to C(HOST.yml), in the form of a C(host_vars) file.
+  - Keys with obstacles are commented out. Text from the host is never evaluated as a template.
+  - An edited file is never replaced. If the proposal has changed since it was written, the new one goes to
+    C(HOST.yml.new), with a warning.
+  - If the search ended early, the task fails and writes nothing.
+options:
+  found:
+    description:
+      - The result of M(keyops.lifecycle.private_key_info) with C(search.propose). Only C(proposals), C(searched) and
+        C(not_looked_at) are used.
+    type: dict
+    required: true
+  adopt_dir:
+    description: Absolute path of a directory on the controller. It is created if it is missing.
+    type: path
+    required: true
+extends_documentation_fragment:
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.private_key_info
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Search the host
+  keyops.lifecycle.private_key_info:
+    search:
+      paths: [/etc]
+      propose: true
+  register: found
+
+- name: Write its keyops_keys
+  keyops.lifecycle.key_adoption:
+    found: "{{ found }}"
+    adopt_dir: /srv/ansible/keyops-adopt
+"""
+
+RETURN = r"""
+file:
+  description: Path of the file with the proposal.
+  returned: success
+  type: str
+adopted:
+  description: Paths of the keys that the proposal lists.
+  returned: success
+  type: list
+  elements: str
+not_adopted:
+  description: For each key that is commented out, its path and the first reason.
+  returned: success
+  type: list
+  elements: str
+not_looked_at:
+  description: What the search skipped or could not read, one sentence each.
+  returned: success
+  type: list
+  elements: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+
+ARGUMENT_SPEC = {
+    "found": {"type": "dict", "required": True},
+    "adopt_dir": {"type": "path", "required": True},
+}
+
+
+def main() -> None:
+    """The action plugin does the work."""
+    controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

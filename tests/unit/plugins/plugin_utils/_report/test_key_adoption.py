@@ -1,0 +1,271 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""From files that openssl and keytool wrote, through the real search, to the inventory file."""
+
+from __future__ import annotations
+
+import datetime
+import os
+import shutil
+from pathlib import Path
+
+import discovering
+import existing_keys
+import pytest
+import yaml
+from existing_keys import CA, RSA, TLS, add_to_keystore, issue, join
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FormatError,
+    HostError,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import key_adoption
+
+
+class Loader(yaml.SafeLoader):
+    """Reads ``!unsafe TEXT`` as ("unsafe", TEXT)."""
+
+
+Loader.add_constructor("!unsafe", lambda loader, node: ("unsafe", loader.construct_scalar(node)))
+
+
+@pytest.fixture
+def etc(tmp_path: Path) -> Path:
+    (tmp_path / "etc").mkdir()
+    return tmp_path / "etc"
+
+
+@pytest.fixture(scope="module")
+def ca(tmp_path_factory: pytest.TempPathFactory) -> existing_keys.Pair:
+    directory = tmp_path_factory.mktemp("ca")
+    return issue(directory / "sub", *CA, subject="/CN=Sub", issuer=issue(directory / "root", *CA, subject="/CN=Root"))
+
+
+def write(etc: Path, found: dict, check_mode: bool = False, host: str = "web1") -> dict:
+    params = {"found": found, "adopt_dir": str(etc.parent / "adopt")}
+    return key_adoption.run(ControllerTask(params, None, check_mode, host, "ops", pytest.fail))
+
+
+def adopt(etc: Path, check_mode: bool = False, **search: object) -> dict:
+    return write(etc, discovering.look(etc, propose=True, **search), check_mode)
+
+
+def read_items(result: dict) -> list[dict]:
+    document = yaml.load(Path(result["file"]).read_text("utf-8"), Loader)  # a SafeLoader
+    assert list(document) == ["keyops_keys"]
+    return document["keyops_keys"]
+
+
+def list_left_out(result: dict) -> list[str]:
+    return [Path(text.partition(": ")[0]).name for text in result["not_adopted"]]
+
+
+def test_a_tls_key_with_all_its_names_and_copies(etc, ca):
+    names = "subjectAltName=DNS:www.example.com,DNS:*.example.org,IP:2001:db8::1,email:ops@example.com"
+    subject = "/C=NO/O=Example/CN=www.example.com/emailAddress=ops@example.com"
+    pair = issue(etc / "www", *TLS, names, issuer=ca, subject=subject, algorithm=RSA)
+    pair.key.chmod(0o640)
+    for name in ("fullchain.pem", "www.pem", "www.pem.bak"):
+        join(etc / name, pair.certificate, ca.certificate)
+    for name in ("ca.pem", "chain.pem"):
+        join(etc / name, ca.certificate)
+    join(etc / "elsewhere" / "pinned.crt", pair.certificate)
+    result = adopt(etc)
+    assert read_items(result) == [
+        {
+            **{"key": f"{etc}/www.key", "usage": "authentication", "algorithm": "rsa-2048", "mode": "0640"},
+            **{"owner": pair.key.owner(), "group": pair.key.group(), "certificate": f"{etc}/www.pem"},
+            **{"leaf": f"{etc}/www.crt", "chain": f"{etc}/chain.pem", "fullchain": f"{etc}/fullchain.pem"},
+            "request": {
+                "path": f"{etc}/www.key.keyops.csr",
+                "subject": "emailAddress=ops@example.com,CN=www.example.com,O=Example,C=NO",
+                "subject_alt_name": [
+                    "DNS:*.example.org",
+                    "DNS:www.example.com",
+                    "IP:2001:db8::1",
+                    "email:ops@example.com",
+                ],
+                "extended_key_usage": ["serverAuth"],
+            },
+        }
+    ]
+    assert all(word in Path(result["file"]).read_text() for word in ("keyEncipherment", "pinned.crt", "www.pem.bak"))
+
+
+def test_a_chain_that_two_keys_share_follows_neither(etc, ca):
+    for name in ("a", "b"):
+        join(etc / f"{name}.pem", issue(etc / name, *TLS, issuer=ca).certificate, ca.certificate)
+    join(etc / "chain.pem", ca.certificate)
+    assert ["chain" in item for item in read_items(adopt(etc))] == [False, False]
+
+
+def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_path):
+    pair = issue(tmp_path / "shop", *TLS, issuer=ca)
+    combined = join(etc / "shop.pem", pair.key, pair.certificate, ca.certificate)
+    join(etc / "reversed.pem", ca.certificate, *vars(issue(tmp_path / "other", *TLS, issuer=ca)).values())
+    result = adopt(etc)
+    (item,) = read_items(result)
+    assert item["key"] == item["certificate"] == str(combined) and list_left_out(result) == ["reversed.pem"]
+    assert item["rotation_dir"] == os.path.dirname(item["request"]["path"]) != str(etc)
+
+
+def test_keystores_and_passwords(etc):
+    secret = "not the default"
+    add_to_keystore(etc / "app.p12")
+    add_to_keystore(etc / "closed.p12", password=secret)
+    add_to_keystore(etc / "old.jks", kind="JKS")
+    add_to_keystore(add_to_keystore(etc / "two.p12"), alias="second")
+    pair = issue(etc / "www", *TLS)
+    existing_keys.run(
+        "openssl", "pkey", "-in", pair.key, "-out", etc / "www.enc", "-aes256", "-passout", "pass:changeit"
+    )
+    pair.key.unlink()
+    for passphrases in ([], [secret]):
+        result = adopt(etc, passphrases=passphrases)
+        (item,) = read_items(result)
+        assert (item["certificate"], item["passphrase"]) == (f"{etc}/app.p12", "changeit")
+        assert item["request"]["subject_alt_name"] == ["DNS:app.example.com"]
+        assert list_left_out(result) == ["closed.p12", "old.jks", "two.p12", "two.p12", "www.enc"]
+        text = Path(result["file"]).read_text()
+        assert secret not in text + str(result) and (f'certificate: "{etc}/closed.p12"' in text) == bool(passphrases)
+
+
+def test_keys_of_other_tools_are_commented_out(etc, tmp_path, monkeypatch):
+    issue(etc / "letsencrypt" / "archive" / "www" / "privkey1", *TLS)
+    tracked = issue(etc / "ipa", *TLS)
+    (tmp_path / "requests").mkdir()
+    (tmp_path / "requests" / "1").write_text(f"id=1\nkey_storage_type=FILE\nkey_storage_location={tracked.key}\n")
+    monkeypatch.setattr(key_managers, "CERTMONGER_REQUESTS", str(tmp_path / "requests"))
+    existing_keys.run("ssh-keygen", "-q", "-t", "ecdsa", "-m", "PEM", "-N", "", "-f", etc / "ssh_host_ecdsa_key")
+    issue(etc / "www", *TLS).key.rename(etc / "www.key.next")
+    result = adopt(etc)
+    assert read_items(result) == [] and len(result["not_adopted"]) == 4
+    assert all(tool in text for tool, text in zip(("certmonger", "certbot", "sshd"), result["not_adopted"]))
+
+
+def test_ambiguous_keys_are_commented_out(etc, tmp_path):
+    issue(etc / "anything")
+    issue(etc / "bare", *TLS).certificate.unlink()
+    join(etc / "copy.pem", issue(etc / "copied", *TLS).key)
+    issue(etc / "dual", TLS[0], "extendedKeyUsage=emailProtection", algorithm=RSA)
+    os.link(issue(etc / "linked", *TLS).key, tmp_path / "link")
+    issue(etc / "odd-name", *TLS, "subjectAltName=RID:1.2.3")
+    issue(etc / "second", *TLS, key=issue(etc / "twice", *TLS).key)
+    (etc / "vpn.conf").write_text(f"port 1194\n<key>\n{issue(tmp_path / 'vpn', *TLS).key.read_text()}</key>\n")
+    shutil.copy(tmp_path / "vpn.crt", etc)
+    result = adopt(etc)
+    assert read_items(result) == []
+    assert list_left_out(result) == [
+        *("anything.key", "bare.key", "copied.key", "copy.pem", "dual.key", "linked.key", "odd-name.key"),
+        *("twice.key", "vpn.conf"),
+    ]
+
+
+def test_a_key_that_decrypts_is_adopted_only_if_it_can_be_archived(etc):
+    mail = ("keyUsage=keyAgreement", "extendedKeyUsage=emailProtection")
+    issue(etc / "mail", *mail)
+    signed = issue(etc / "signed", *mail)
+    issue(etc / "old" / "signed", key=signed.key)
+    result = adopt(etc)
+    assert [item["usage"] for item in read_items(result)] == ["key_agreement"]
+    assert list_left_out(result) == ["signed.key"]
+
+
+def test_the_files_of_another_user_establish_nothing(etc, monkeypatch):
+    issue(etc / "www", "keyUsage=keyAgreement")
+    read = certificate_choice._files.read_existing
+
+    def read_as_foreign(path, *options):
+        file = read(path, *options)
+        return type(file)(**{**vars(file), "uid": os.getuid() + 1}) if path.endswith(".crt") else file
+
+    monkeypatch.setattr(certificate_choice._files, "read_existing", read_as_foreign)
+    assert list_left_out(adopt(etc)) == ["www.key"]
+
+
+def test_what_provision_would_change_or_refuse_is_left_unsaid(etc, monkeypatch):
+    issue(etc / "ca", *CA)
+    issue(etc / "expired", *TLS, days=1)
+    issue(etc / "weak", *TLS, algorithm=("rsa:1024",)).key.chmod(0o644)
+    later = times.now() + datetime.timedelta(days=2)
+    monkeypatch.setattr(times, "now", lambda: later)
+    authority, expired, weak = read_items(adopt(etc))
+    assert authority["issuer"] is expired["issuer"] is False and authority["request"]["certificate_authority"]
+    assert not {"algorithm", "mode", "issuer"} & weak.keys()
+
+
+def test_text_from_the_host_stays_text(etc):
+    issue(etc / '{{ 6 * 7 }} "ü" #', *TLS, subject="/CN={% raw %}: ü\\\\")
+    issue(etc / "a\nansible_user: b\u2028c", *TLS)
+    issue(etc / "$HOME", *TLS)
+    result = adopt(etc)
+    (item,) = read_items(result)
+    assert item["key"] == ("unsafe", f'{etc}/{{{{ 6 * 7 }}}} "ü" #.key') and len(result["not_adopted"]) == 2
+    assert item["request"]["subject"] == ("unsafe", "CN={% raw %}: ü\\\\")
+
+
+def make_found(**row: object) -> dict:
+    proposal = {"item": {"key": "/k"}, "notes": [], "obstacles": [], "protection": None, **row}
+    return {"proposals": [proposal], "searched": {"complete": True}, "not_looked_at": ["/x\na: 1"]}
+
+
+@pytest.mark.parametrize("text", ["\na: 1", "\ra: 1", "\x85a: 1", "\u2028a: 1", '"\\', "\0\x1b\u202e\ufeff", "😀"])
+@pytest.mark.parametrize("is_adopted", [True, False])
+def test_no_character_leaves_its_value_or_comment(etc, text, is_adopted):
+    found = make_found(item={"key": text}, notes=[text, "\ud800"], obstacles=[] if is_adopted else [text])
+    assert read_items(write(etc, found)) == [{"key": ("unsafe", text)}] * is_adopted
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        {"item": {"key": "/k", "issuer": {"tasks": "/x"}}},
+        {"item": {"key": "/k", "regenerate": "always"}},
+        {"item": {"key": "/k", "request": {"subject_alt_name": [{}]}}},
+        {"item": {}},
+        {"notes": "text"},
+        {"protection": []},
+    ],
+)
+def test_a_malformed_proposal_writes_nothing(etc, row):
+    with pytest.raises(FormatError):
+        write(etc, make_found(**row))
+    assert not (etc.parent / "adopt").exists()
+
+
+def test_bad_input_and_an_incomplete_search_write_nothing(etc):
+    issue(etc / "www", *TLS)
+    with pytest.raises(HostError):
+        adopt(etc, max_files=1)
+    with pytest.raises(OptionError):
+        write(etc, discovering.look(etc))
+    with pytest.raises(OptionError):
+        write(etc, make_found(), host="../web1")
+    assert not (etc.parent / "adopt").exists()
+
+
+def test_check_mode_repetition_and_edits(etc):
+    issue(etc / "a", *TLS)
+    predicted = adopt(etc, check_mode=True)
+    assert predicted["changed"] and not (etc.parent / "adopt").exists()
+    file = Path(adopt(etc)["file"])
+    assert file.read_text() == predicted["diff"]["after"] and not adopt(etc)["changed"]
+    issue(etc / "b", *TLS)
+    assert len(read_items(adopt(etc))) == 2
+    edited = file.read_text().replace("# reload: [SERVICE]", "reload: [nginx]")
+    file.write_text(edited)
+    assert not adopt(etc)["changed"]
+    issue(etc / "c", *TLS)
+    result = adopt(etc)
+    assert result["file"] == f"{file}.new" and result["warnings"] and len(read_items(result)) == 3
+    assert not adopt(etc)["changed"] and file.read_text() == edited
+    Path(result["file"]).write_text("mine")
+    with pytest.raises(FileError):
+        adopt(etc)

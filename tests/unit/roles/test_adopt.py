@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbook adopt in real Ansible: check mode, exit status, and text from a host that looks like a template."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+
+import existing_keys
+
+from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run
+
+TEMPLATE = "{{ 6 * 7 }}"
+
+
+def write_inventory(directory: Path, **hosts: dict) -> Path:
+    variables = {
+        **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "keyops_strict": True},
+        **{"keyops_audit_paths": [f"{directory}/etc"], "keyops_state_dir": f"{directory}/state"},
+        "keyops_vault": {"path": f"{directory}/vault/vault.db"},
+    }
+    (directory / "inventory.json").write_text(json.dumps({"all": {"vars": variables, "hosts": hosts}}))
+    return directory / "inventory.json"
+
+
+def test_check_mode_shows_the_file_and_an_incomplete_search_fails(tmp_path: Path) -> None:
+    existing_keys.issue(tmp_path / "etc" / "www", *existing_keys.TLS)
+    existing_keys.issue(tmp_path / "etc" / TEMPLATE)
+    inventory = write_inventory(tmp_path, web1={}, web2={"keyops_audit_search": {"max_files": 1}})
+    code, text = run(tmp_path, inventory, "keyops.lifecycle.adopt", "--check", "--diff")
+    assert code == 2 and "fatal: [web2]" in text and "fatal: [web1]" not in text, text
+    assert f'+ - key: "{tmp_path}/etc/www.key"' in text and f"Commented out: {tmp_path}/etc/{TEMPLATE}.key" in text
+    assert not (tmp_path / "keyops-adopt").exists()
