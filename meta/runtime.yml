@@ -32,6 +32,7 @@ action_groups:
     - signed_certificates
     - vault_certificates
     - key_certificate
+    - key_services
     - requester_certificate
     - key_archive
     - key_archive_info

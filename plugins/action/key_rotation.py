@@ -16,3 +16,4 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    presumes_vault = True

@@ -16,3 +16,4 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    accepts_missing_vault = True

@@ -44,6 +44,9 @@ options:
         type: list
         elements: path
         default: []
+      certificate:
+        description: Like O(keys[].certificates), for a file that may be missing or still belong to another key.
+        type: path
       accept_declared_usage:
         description:
           - Vouch for O(keys[].usage) of a key that was not made by this collection and for which nothing else shows

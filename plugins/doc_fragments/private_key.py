@@ -70,6 +70,14 @@ options:
         type: str
         choices: [present, absent]
         default: present
+      certificate:
+        description:
+          - Absolute path of the key's certificate, which need not exist yet. Another program's key file is kept as it
+            is if this certificate agrees with O(keys[].usage).
+          - If it is the same as O(keys[].key), the key lives in a combined PEM file or a PKCS#12 keystore. A new file
+            is a keystore if its name ends in C(.p12) or C(.pfx). A keystore holds one key, which signs or
+            authenticates.
+        type: path
       regenerate:
         description:
           - What happens to an existing key that is not as the options say.

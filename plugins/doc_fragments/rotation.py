@@ -58,10 +58,28 @@ options:
           - Absolute path of the key's certificate (PEM, the certificate first, then any chain). The successor's
             certificate is expected at the same path with C(.next) at the end, and is renamed together with the key.
           - A key without it needs no certificate.
+          - If it is the same as O(keys[].key), the key lives in a combined PEM file or a PKCS#12 keystore, and the
+            successor's certificate is expected with C(.crt.next) at the end.
         type: path
       request:
         description: Absolute path of the certificate request. The successor's, with C(.next), is renamed, too.
         type: path
+      rotation_dir:
+        description:
+          - Absolute path of a directory on the same file system for the files of successor and predecessors.
+          - Their names there begin with that of their own directory, for example C(certs_site.pem.next).
+        type: path
+      issuer_id:
+        description: As in M(keyops.lifecycle.key_certificate). A certificate installed under another one is due.
+        type: str
+      reuse_key:
+        description: When only the certificate is due, renew it for the same key.
+        type: bool
+        default: false
+      split_shared:
+        description: Rotate a nonsigning key even if other hosts use it, too. This host then has a key of its own.
+        type: bool
+        default: false
       archive:
         description: Whether a nonsigning successor must be archived before it takes its place.
         type: bool

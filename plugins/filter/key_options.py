@@ -15,7 +15,7 @@ description:
   - For V(key_archive) these are the nonsigning keys whose C(archive) is not false, for V(csr) those that have a
     C(request), for V(key_rotation) (which stands for M(keyops.lifecycle.key_rotation_info) too) those in files.
 author: keyops.lifecycle maintainers (@keyops)
-positional: module, issuer
+positional: module, issuer, notifies
 options:
   _input:
     description: The list of keys.
@@ -26,13 +26,18 @@ options:
     description: Name of the module.
     type: str
     choices:
-      [private_key, private_key_info, key_archive, csr, key_recovery, recovery_request, key_rotation, lost_key_info]
+      [private_key, private_key_info, key_archive, csr, key_recovery, recovery_request, key_rotation, key_services,
+       lost_key_info]
     required: true
   issuer:
     description: >-
-      The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify). For V(key_rotation) a key
-      with an issuer has a certificate, also where its item does not say which.
+      The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify). A key with an
+      issuer has a certificate, also where its item does not say which.
     type: dict
+  notifies:
+    description: For V(key_services), return all keys, and not only those that name services or copies.
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -71,15 +76,17 @@ _MODULES: dict[str, dict] = {
     "private_key_info": _options.INSPECTED_KEYS,
     "recovery_request": _options.WANTED_KEYS,
     "key_rotation": _options.ROTATED_KEYS,
+    "key_services": _options.SERVED_KEYS,
     "lost_key_info": _options.SOUGHT_KEYS,
 }
 #: What a list of a host's keys does not say: it is known when the key is.
 _NOT_LISTED = {"key_id"}
 #: Of the key's own file: a request that everybody may read has others.
 _FILE = {"mode", "owner", "group"}
+_SERVED = {"leaf", "chain", "fullchain", "reload", "restart"}
 
 
-def key_options(keys: list[dict], module: str, issuer: object = None) -> list[dict]:
+def key_options(keys: list[dict], module: str, issuer: object = None, notifies: bool = False) -> list[dict]:
     """The items of ``keys`` that concern a module, each with only the options that it takes.
 
     Args:
@@ -102,8 +109,8 @@ def key_options(keys: list[dict], module: str, issuer: object = None) -> list[di
         _check_names(item, known, f"keyops_keys: {item.get('key')}")
         _check_names(item.get("request", {}), _list_options("csr"), f"keyops_keys: {item.get('key')}: request")
         read = _read(item)
-        if _concerns(read, module):
-            merged = _MERGED.get(module, dict)(_add_certificate(read, issuer))
+        if _concerns(read, module) and (module != "key_services" or notifies or _SERVED.intersection(item)):
+            merged = _MERGED.get(module, dict)(_add_certificate(read, issuer, module))
             picked.append({name: value for name, value in merged.items() if name in _list_options(module)})
     return picked
 
@@ -123,9 +130,13 @@ def _read(item: Mapping) -> dict:
         raise AnsibleFilterError(f"keyops_keys: {item.get('key')}: {error}") from error
 
 
-def _add_certificate(item: Mapping, issuer: object) -> Mapping:
+def _add_certificate(item: Mapping, default: object, module: str) -> Mapping:
     try:
-        return {**item, "certificate": issuers.certificate_of(item)} if issuers.issuer_of(item, issuer) else item
+        issuer = issuers.issuer_of(item, default)
+        if issuer is None:
+            return item
+        identity = {"issuer_id": issuers.identify(issuer)} if module == "key_rotation" else {}
+        return {**item, "certificate": issuers.certificate_of(item), **identity}
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
 

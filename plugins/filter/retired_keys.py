@@ -53,8 +53,10 @@ def retired_keys(rows: Sequence[Mapping], keys: Sequence[Mapping]) -> list[dict]
     secrets = {
         item["key"]: {name: item[name] for name in ("passphrase", "pin") if item.get(name) is not None} for item in keys
     }
+    bundles = {item["key"] for item in keys if item.get("certificate") == item["key"]}
     return [
         {"key": old["key"], "state": "absent", **secrets[row["key"]]}
+        | ({"certificate": old["key"]} if row["key"] in bundles else {})
         for row in rows
         for old in row["old"]
         if old["retire"]

@@ -136,6 +136,11 @@ def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
             continue
         if row["state"] == "missing":
             yield _Outcome(row, "MISSING", True)
+        elif row["state"] == "shared":
+            yield _Outcome(row, "NOT rotated (other hosts share it)", True)
+        elif row["state"] == "renew":
+            done = check_mode or row["key"] in variables.get("__keyops_certified", ())
+            yield _Outcome(row, "renewed" if done else "NOT renewed", not done)
         elif after.get("changed"):
             yield _Outcome(after, "rotated")
         elif check_mode and row["state"] == "due":

@@ -52,12 +52,13 @@ _value:
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate.rotation_files import aside, next_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 
 #: States of a key whose successor is made, certified, or ready.
 _COMING = ("due", "waiting", "ready")
 #: What is the key's own, and not its successor's.
-_OWN = ("regenerate", "certificate")
+_OWN = ("regenerate", "certificate", "certificates")
 
 
 def successor_keys(keys: Sequence[dict], rows: Sequence[Mapping], rotated: Sequence[Mapping]) -> list[dict]:
@@ -79,12 +80,13 @@ def successor_keys(keys: Sequence[dict], rows: Sequence[Mapping], rotated: Seque
 def _make_successor(item: Mapping, row: Mapping, certificate: str | None) -> dict:
     successor = {name: value for name, value in item.items() if name not in _OWN}
     successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
+    files = {**item, "certificate": certificate, "request": item.get("request", {}).get("path")}
     if "request" in item:
-        successor["request"] = {**item["request"], "path": f"{item['request']['path']}.next"}
+        successor["request"] = {**item["request"], "path": next_of(aside(files, "request"))}
     if is_token(str(row["key"])) and item.get("usage") not in NONSIGNING:
         successor["sealed"] = False  # it gets its label later
     if certificate:
-        successor["certificate"] = f"{certificate}.next"
+        successor["certificate"] = next_of(aside(files, "certificate"))
     return successor
 
 

@@ -240,7 +240,7 @@ def set_attributes(
 ) -> None:
     """Give the file that was read this mode, owner and group; None leaves each as it is.
 
-    With ``like``, it also gets the extended attributes of the file of that path, which is in the same folder.
+    With ``like``, it also gets the extended attributes of the file of that path.
 
     Raises:
         FileError: as ``needs_attributes``, and when another file has taken its place.
@@ -262,7 +262,9 @@ def set_attributes(
                     # Not at the top: most files are new.
                     from ansible_collections.keyops.lifecycle.plugins.module_utils import _inheritance
 
-                    with _closing(os.open(os.path.basename(like), _READ | os.O_NOFOLLOW, dir_fd=folder)) as old:
+                    with _folders.opened(os.path.dirname(like)) as other:
+                        old = os.open(os.path.basename(like), _READ | os.O_NOFOLLOW, dir_fd=other)
+                    with _closing(old):
                         _inheritance.hand_on(old, file, mode)
                 os.fchmod(file, mode)
                 os.fsync(file)

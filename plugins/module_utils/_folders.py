@@ -41,6 +41,10 @@ _REMEDIES = {
     errno.ELOOP: "it is a symbolic link; name the file itself",
     errno.ENXIO: "it is not a regular file",
     errno.ENAMETOOLONG: "the name is too long",
+    errno.EXDEV: "its new name is on another file system or mount; choose a directory on the same one",
+    errno.EIO: "the disk or the file server reports an I/O error; see the kernel's log",
+    errno.ESTALE: "the file server no longer knows this file; mount the file system again",
+    errno.EOPNOTSUPP: "the file system does not support the file's ACL, extended attributes or hard links",
     errno.EMFILE: "this process has too many open files; raise its limit",
 }
 #: Root bypasses owners and modes, so what stops it is none of these.
@@ -236,9 +240,18 @@ def _make_folder(parent: str, name: str, mode: int) -> None:
             # Two runs at once may both find it missing; it is the same folder for both.
             with contextlib.suppress(FileExistsError):
                 os.mkdir(name, mode, dir_fd=folder)
+                with _closing(os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folder)) as created:
+                    _undo_umask(created, mode)
             os.fsync(folder)
         except OSError as error:
             raise explain_error(error, os.path.join(parent, name)) from error
+
+
+def _undo_umask(directory: int, mode: int) -> None:
+    """A umask of 077 would keep a service from its key."""
+    actual = stat.S_IMODE(os.fstat(directory).st_mode)
+    if actual & mode != mode:
+        os.fchmod(directory, actual | mode)
 
 
 def make_hidden_name() -> str:

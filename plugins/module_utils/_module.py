@@ -27,6 +27,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options, _predictions, _supported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, require_libraries
+from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
@@ -96,6 +97,9 @@ def _call(module: AnsibleModule, flow: Callable[[HostTask], FlowResult]) -> Flow
     except KeyopsError as error:
         return {"msg": str(error), "error_class": type(error).__name__}
     except Exception as error:  # noqa: BLE001 - a defect: report where; its message may hold material
+        if isinstance(error, OSError) and error.errno:  # the system's cause and a path hold none
+            path = error.filename if isinstance(error.filename, str) else "a file of this task"
+            return {"msg": str(explain_error(error, path)), "error_class": "FileError"}
         frame = traceback.extract_tb(error.__traceback__)[-1]
         place = f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}"
         message = (

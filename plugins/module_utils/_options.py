@@ -195,6 +195,7 @@ NEW_KEYS: dict = {
             "group": {"type": "str"},
             "destroy_unarchived": {"type": "bool", "default": False},
             "lost": {"type": "str", "choices": ["fail", "replace"], "default": "fail"},
+            "certificate": {"type": "path"},
             **KEY_ON_TOKEN,
         },
     },
@@ -212,6 +213,7 @@ ARCHIVED_KEYS: dict = {
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
             "certificates": {"type": "list", "elements": "path", "default": []},
+            "certificate": {"type": "path"},
             "accept_declared_usage": {"type": "bool", "default": False},
             "place": {"type": "path"},
         },
@@ -236,10 +238,29 @@ ROTATED_KEYS: dict = {
             "algorithm": {"type": "str", "choices": ALGORITHMS},
             "certificate": {"type": "path"},
             "request": {"type": "path"},
+            "rotation_dir": {"type": "path"},
+            "issuer_id": {"type": "str"},
+            "reuse_key": {"type": "bool", "default": False, "no_log": False},
+            "split_shared": {"type": "bool", "default": False},
             "archive": {"type": "bool", "default": True},
             "mode": {"type": "str"},
             "owner": {"type": "str"},
             "group": {"type": "str"},
+        },
+    },
+}
+
+#: The keys of key_services.
+SERVED_KEYS: dict = {
+    "keys": {
+        "type": "list",
+        "elements": "dict",
+        "required": True,
+        "no_log": False,
+        "options": {
+            **EXISTING_KEY,
+            **{name: {"type": "path"} for name in ("certificate", "leaf", "chain", "fullchain")},
+            **{name: {"type": "list", "elements": "str", "default": []} for name in ("reload", "restart")},
         },
     },
 }

@@ -12,14 +12,15 @@ module: key_certificate
 short_description: Put certificates beside their keys once they are checked
 version_added: 0.1.0
 description:
-  - An existing certificate is kept if it is valid and for the key of the request. It is replaced when the request has
-    asked for other names since.
+  - An existing certificate is kept if it is valid and for the key of the request. One that this module installed is
+    replaced when the request has changed since. One that another tool installed is only reported if it differs.
+  - A replaced certificate is kept in C(certificates/) of the state directory.
   - A new certificate is compared with the request first. It must be for the same key, valid now, and signed by its
     issuer, if the issuer's certificate is known. Its key usage and extended key usage must allow no more than the key's
     usage. So an archived key never gets a certificate that signs. If the issuer changed names, a warning reports them.
   - A refused certificate changes nothing; the others are put beside their keys.
   - In check mode it reports which certificates are missing, with the requests to sign.
-  - No private key is opened. M(keyops.lifecycle.csr) makes sure that a request belongs to its key.
+  - M(keyops.lifecycle.csr) makes sure that a request belongs to its key.
   - The role P(keyops.lifecycle.certify#role) has the missing certificates issued and uses this module.
 options:
   keys:
@@ -29,7 +30,10 @@ options:
     required: true
     suboptions:
       key:
-        description: Key reference, for the results only. The key is not opened.
+        description: Key reference.
+        type: str
+      passphrase:
+        description: Passphrase of the key file, or password of the keystore.
         type: str
       path:
         description: Absolute path of the request.
@@ -40,6 +44,7 @@ options:
           - Absolute path of the certificate. If the issuer returns a chain, it follows in the same file.
           - A new file gets the mode V(0644). An existing file keeps mode, owner and group. A file with anything but
             certificates is never changed.
+          - If it is the same as O(keys[].key), the certificate goes into the key's own PEM file or PKCS#12 keystore.
         type: path
         required: true
       issued:
@@ -52,6 +57,13 @@ options:
       issued_by:
         description: The issuer's own certificate, a text in PEM. Then its signature is verified.
         type: str
+      issuer_id:
+        description: Any text that identifies the issuer. A warning reports a certificate installed under another one.
+        type: str
+      renew:
+        description: Replace the certificate even if it is valid, whoever installed it.
+        type: bool
+        default: false
       renew_days:
         description:
           - How many days before its end a certificate is replaced by another one for the same key, but not before the
@@ -111,6 +123,7 @@ options:
             default: false
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state_dir
   - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
@@ -177,6 +190,10 @@ results:
       description: Why the one that was there could not stay, or that there was none. V(null) for one that is kept.
       type: str
       returned: always
+    replaced:
+      description: Path of the copy of the certificate that was replaced, or V(null).
+      type: str
+      returned: always
     key_id:
       description: Key ID of the request's key. V(null) in check mode when there is no request yet.
       type: str
@@ -234,6 +251,7 @@ _REQUEST = _options.REQUESTED_KEYS["keys"]["options"]
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.POLICY,
+    **_options.STATE_DIR,
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -244,8 +262,10 @@ ARGUMENT_SPEC = {
             "certificate": {"type": "path", "required": True},
             "issued": {"type": "str"},
             "issued_by": {"type": "str"},
+            "issuer_id": {"type": "str"},
+            "renew": {"type": "bool", "default": False},
             "renew_days": {"type": "int", "default": 0},
-            **{name: _REQUEST[name] for name in ("path", "usage")},
+            **{name: _REQUEST[name] for name in ("passphrase", "path", "usage")},
             **_options.REQUESTED_BY_SIGNER,
         },
     },

@@ -95,6 +95,8 @@ results:
         - V(missing), there is no key. V(current), nothing is to do. V(due), a successor is to be made.
         - V(waiting), the successor exists, but has no certificate. V(ready), it can take its place. V(switched), it has
           its place, but the services do not know it yet.
+        - V(renew), only its certificate is due, with O(keys[].reuse_key). V(shared), it is due, but other hosts
+          decrypt with the same key.
       type: str
       returned: success
     reasons:
@@ -103,7 +105,7 @@ results:
       elements: str
       returned: success
     problem:
-      description: Why the successor's certificate cannot be used.
+      description: Why the successor's certificate cannot be used, or which hosts share the key.
       type: str
       returned: success
     key_id:

@@ -12,7 +12,7 @@ have neither."""
 from __future__ import annotations
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_mac
@@ -45,18 +45,27 @@ class Entry:
     friendly_name: str
 
 
-def write(entries: Sequence[Entry], chain: Sequence[bytes], password: str, profile: Profile, mac: Mac) -> bytes:
+def write(
+    entries: Sequence[Entry],
+    chain: Sequence[bytes],
+    password: str,
+    profile: Profile,
+    mac: Mac,
+    others: Sequence[tuple[bytes, Mapping[str, bytes]]] = (),
+) -> bytes:
     """The DER PFX.
 
     Args:
         entries: the keys.
         chain: DER of further certificates.
         password: ASCII, because tools disagree about everything else.
+        others: further certificates with the attributes that they were read with, such as Java's trusted entries.
     """
     own = [
         _encode_certificate_bag(entry.certificate, _encode_attributes(entry)) for entry in entries if entry.certificate
     ]
     certificates = own + [_encode_certificate_bag(certificate, b"") for certificate in chain]
+    certificates += [_encode_certificate_bag(certificate, _encode_set(kept.items())) for certificate, kept in others]
     parts = [_encode_encrypted_data(_encode_sequence(*certificates), password, profile)] if certificates else []
     keys = [
         _encode_bag(_SHROUDED, encrypt(entry.key.pkcs8, password, profile), _encode_attributes(entry))
@@ -104,6 +113,10 @@ def _encode_bag(kind: str, value: bytes, attributes: bytes) -> bytes:
 def _encode_attributes(entry: Entry) -> bytes:
     name = der.write(BMP_STRING, entry.friendly_name.encode("utf-16-be"))
     attributes = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, _encode_octets(bytes.fromhex(entry.key.facts.key_id)[:20]))]
+    return _encode_set(attributes)
+
+
+def _encode_set(attributes: Iterable[tuple[str, bytes]]) -> bytes:
     # A SET OF is sorted by its members' encoding.
     return b"".join(sorted(_encode_sequence(der.oid(kind), der.write(der.SET, value)) for kind, value in attributes))
 

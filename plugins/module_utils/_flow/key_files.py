@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
@@ -41,7 +42,7 @@ def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
     if existing is None:
         return None
     with path_in_errors(path):
-        return key_file.facts_of(existing.content, passphrase)
+        return key_bundles.read_facts(existing.content, passphrase)
 
 
 def read_content(path: str) -> bytes:
@@ -66,7 +67,7 @@ def load_sound(path: str, passphrase: str | None) -> tuple[PrivateKey, object]:
     """
     content = read_content(path)
     with path_in_errors(path):
-        key = key_file.load(content, passphrase)
+        key = key_bundles.load(content, passphrase)
         return key, key_file.check_fully(key)
 
 

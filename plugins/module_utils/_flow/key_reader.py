@@ -10,11 +10,11 @@ The certificates in PKCS#12 files are evidence about every key of the task, as t
 from __future__ import annotations
 
 import hashlib
-import re
 from typing import TYPE_CHECKING, Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_bundles import is_keystore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
     KEY_FILE_LIMIT,
     path_in_errors,
@@ -27,13 +27,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 if TYPE_CHECKING:  # most keys are in files of their own, for which no certificate is read here
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-#: SEQUENCE with the version 3, which no other file with a key has.
-_PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
-
 
 def is_encrypted(content: bytes) -> bool:
     """Whether the key in a file's content needs a passphrase; raises KeyUnreadable when it holds none."""
-    return _load_pkcs12_code().is_encrypted(content) if _PKCS12.match(content) else key_file.is_encrypted(content)
+    return _load_pkcs12_code().is_encrypted(content) if is_keystore(content) else key_file.is_encrypted(content)
 
 
 def _load_pkcs12_code() -> Any:
@@ -72,7 +69,7 @@ class KeyReader:
 
     def facts_in(self, content: bytes, key: str, passphrase: str | None) -> KeyFacts:
         """The same from the content of its file, without the path in front."""
-        if _PKCS12.match(content):
+        if is_keystore(content):
             return self._from_bundle(content, key, passphrase).facts
         return key_file.facts_of(content, passphrase, compare=True)
 
@@ -81,7 +78,7 @@ class KeyReader:
         path, dummy = reference.parse_stored(key)
         content = read_content(path)
         with path_in_errors(path):
-            if _PKCS12.match(content):
+            if is_keystore(content):
                 return self._from_bundle(content, key, passphrase)
             return key_file.load(content, passphrase)
 

@@ -205,8 +205,7 @@ def _recognize_der(data: bytes) -> _Source:
         return _Source("traditional", False, data)
     if tags[:2] == [der.INTEGER, der.SEQUENCE]:
         raise FormatError(
-            "it is a PKCS#12 file. key_archive, private_key_info and data_recovery take keys in it; for all else take "
-            "the key out, with openssl pkcs12 -nocerts"
+            "it is a PKCS#12 file, which is unsupported here; take the key out, with openssl pkcs12 -nocerts"
         )
     raise FormatError("the file holds no private key")
 

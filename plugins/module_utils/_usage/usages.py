@@ -26,7 +26,11 @@ from collections.abc import Collection
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import KEY_USAGE_BITS, USAGE_BITS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import (
+    KEY_USAGE_BITS,
+    USAGE_BITS,
+    usage_of,
+)
 
 SIGNING = frozenset(_algorithms.SIGNING)
 NONSIGNING = frozenset(_algorithms.NONSIGNING)
@@ -148,6 +152,26 @@ def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | No
     """
     signs = key_usage is None or set(key_usage) - TLS_EXCHANGE_BITS == {"digitalSignature"}
     return signs and bool(purposes) and _list_dotted(purposes) <= _TLS
+
+
+def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_authority: bool) -> bool:
+    """Whether a certificate that exists already agrees with the declared usage of its key.
+
+    One without a key usage, as ``openssl req -x509`` and keytool write them, agrees with ``authentication`` unless it
+    names a purpose of another usage. This never makes a key archivable; eligibility.py decides that.
+    """
+    bits = frozenset(key_usage or ())
+    if usage in NONSIGNING:
+        only_encrypts = usage_of(bits) == usage and not list_beyond_encryption(key_usage, purposes)
+        return only_encrypts or is_for_efs(key_usage, purposes, is_authority)
+    allowed = _list_dotted(ALLOWED_EXTENDED_KEY_USAGES[usage])
+    if not all(oid in allowed or is_own(oid) for oid in _list_dotted(purposes)):
+        return False
+    if usage == "certificate_signing":
+        return is_authority and (key_usage is None or bits - {"digitalSignature", "cRLSign"} == {"keyCertSign"})
+    if usage == "authentication" and (key_usage is None or is_for_tls(key_usage, purposes)):
+        return True
+    return bool(bits) and bits <= USAGE_BITS[usage]
 
 
 def list_beyond_encryption(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> tuple[str, ...]:

@@ -66,6 +66,8 @@ class LifecycleAction(ModuleRunner):
     may_make_vault = False
     #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have made it.
     presumes_vault = False
+    #: A missing vault always counts as an empty one; the entry file decides whether that can be right.
+    accepts_missing_vault = False
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
     recorded: ClassVar[tuple[str, ...]] = ()
 
@@ -255,7 +257,7 @@ class LifecycleAction(ModuleRunner):
             return None
         check_mode = bool(self._task.check_mode)
         make = self.may_make_vault or (self.presumes_vault and check_mode)
-        return open_vault(options, check_mode or self.only_reads_vault, make=make)
+        return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
     def _record(self, result: dict) -> dict:
         # Not at the top: few modules record anything.

@@ -6,7 +6,8 @@
 
 1. what cannot be read, or is the certificate of another key;
 2. what is not valid now;
-3. what has no key usage, or one that the request does not ask for: so an archived key never gets one that signs;
+3. what has no key usage, or one that the request does not ask for: so an archived key never gets one that signs.
+   A certificate for TLS alone may add keyEncipherment or keyAgreement, as most CAs do;
 4. what has an extended key usage that the key's usage does not allow, or none where the request asks for some
    (for keys that encrypt, by _usage/usages.py);
 5. an authority's certificate that was not asked for;
@@ -170,7 +171,8 @@ def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> lis
 
 
 def _judge_key_usage(facts: CertificateFacts, asked: Content, usage: str) -> None:
-    surplus = [bit for bit in facts.key_usage or () if bit not in asked.key_usage]
+    is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
+    surplus = [] if is_tls else [bit for bit in facts.key_usage or () if bit not in asked.key_usage]
     if surplus or not (facts.key_usage or (facts.is_for_efs and usage in usages.NONSIGNING)):
         what = f"allows {', '.join(surplus)}" if surplus else "has no key usage, and so allows everything"
         most = ", ".join(asked.key_usage)

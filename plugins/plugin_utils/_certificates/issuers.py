@@ -10,12 +10,15 @@ An issuer is a dictionary with one member, which says its kind: ``pki``, ``autho
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import REQUESTED_BY_SIGNER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
 #: By kind, the members that must be there, and those that may. What ``tasks`` has is a path.
 _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
@@ -23,7 +26,7 @@ _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
     "authority": ({"key", "certificate"}, {"key_passphrase", "key_pin", "days", "host", "extensions"}),
     "tasks": (set(), set()),
 }
-#: Keys on tokens are not rotated, so their certificates are renewed for the same key.
+#: Not every token can rotate a key, so certificates of keys on tokens are renewed.
 _RENEW_DAYS = 30
 #: What ``key_certificate`` takes of ``request`` in an item.
 _ASKED = ("path", *REQUESTED_BY_SIGNER)
@@ -64,12 +67,32 @@ def certificate_of(item: Mapping) -> str:
     """Where the certificate of an item with a request is: ``mail.pem`` beside ``mail.csr`` unless the item says it.
 
     Raises:
-        OptionError: this is the path of the key.
+        OptionError: the default is the path of the key.
     """
     path = str(item.get("certificate") or str(item["request"]["path"]).removesuffix(".csr") + ".pem")
-    if path == item.get("key"):
+    if path == item.get("key") and not item.get("certificate"):
         raise OptionError(f"certificate: {path} is the key itself; say where its certificate is to be")
     return path
+
+
+def identify(issuer: Mapping) -> str:
+    """What makes it this issuer and no other; empty if that cannot be told.
+
+    A change rotates keys. So credentials, periods and directories on the controller, which differ between checkouts of
+    one inventory, are left out.
+    """
+    ((kind, settings),) = issuer.items()
+    if kind == "tasks":
+        return f"tasks {os.path.basename(settings)}"
+    if kind == "pki":
+        return f"pki {str(settings.get('mount') or 'pki').strip('/')}/{settings['role']}"
+    if "host" in settings:
+        return f"authority {settings['host']}:{settings['certificate']}"
+    try:
+        path = os.path.expanduser(str(settings["certificate"]))
+        return f"authority {certificate_reading.parse(_files.read_file(path, follow_links=True), path)[0].key_id[:16]}"
+    except KeyopsError:  # signed_certificates reports it when there is something to sign
+        return ""
 
 
 def sort_by_issuer(keys: Iterable[Mapping], default: object) -> list[dict[str, Any]]:
@@ -90,9 +113,12 @@ def sort_by_issuer(keys: Iterable[Mapping], default: object) -> list[dict[str, A
         asked = {name: value for name, value in item["request"].items() if name in _ASKED}
         usage = {"usage": item["usage"]} if item.get("usage") else {}
         renewed = {"renew_days": _RENEW_DAYS} if is_token(str(item.get("key"))) else {}
-        known.append({"key": item.get("key"), **asked, **usage, **renewed, "certificate": certificate_of(item)})
+        more = {name: item[name] for name in ("passphrase", "renew") if item.get(name)}
+        files = {"key": item.get("key"), "certificate": certificate_of(item)}
+        known.append({**files, **asked, **usage, **renewed, **more})
     return [
-        {"kind": kind, "settings": settings, "certificates": wanted}
+        {"kind": kind, "settings": settings, "certificates": [{**item, "issuer_id": issuer_id} for item in wanted]}
         for issuer, wanted in groups
+        for issuer_id in [identify(issuer)]
         for kind, settings in issuer.items()
     ]

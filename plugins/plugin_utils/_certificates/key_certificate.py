@@ -6,7 +6,8 @@
 
 1. The host sends its requests and certificates. A request that asks for something else than the task says goes to no
    issuer: otherwise the host would choose the names in its certificate.
-2. A certificate that is valid and the key's own is kept.
+2. A valid certificate of the key is kept, unless this collection installed it and the CSR has changed since. Where
+   somebody else's differs from the CSR, or the issuer has changed, a warning says so.
 3. A new certificate is judged (issued.py, and the policy), and only then put in its place. If it is refused, the old
    state stays, the other keys get theirs, and with a vault an event says so.
 """
@@ -14,9 +15,11 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FileMissing,
@@ -30,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, checked_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
@@ -45,6 +48,7 @@ except ImportError as error:
     note_missing_library(error)
 
 _SEEN = {"request": str, "certificate": str, "digest": str, "issued": str, "newer": bool}
+_SEEN.update(asked=str, issuer_id=str, foreign_key=bool)
 _FACTS = ("subject", "issuer", "serial", "not_before", "not_after", "key_usage", "extended_key_usage")
 
 
@@ -55,6 +59,11 @@ class _Asked:
     pem: str = field(repr=False)
     content: request_profiles.Content
     usage: str
+
+    @property
+    def digest(self) -> str:
+        """Of what it requests."""
+        return canonical.hash_bytes(json.dumps(self.content.facts(), sort_keys=True).encode())
 
 
 @dataclass(frozen=True)
@@ -69,6 +78,7 @@ class _Plan:
         after: the one that takes its place, or None.
         refusal: why what was issued does not.
         warnings: for the user.
+        replaced: where the host keeps ``before`` now, or None.
     """
 
     item: dict
@@ -79,6 +89,7 @@ class _Plan:
     after: Issued | None = None
     refusal: Refusal | None = None
     warnings: tuple[str, ...] = ()
+    replaced: str | None = None
 
 
 def run(task: ControllerTask) -> dict:
@@ -91,7 +102,8 @@ def run(task: ControllerTask) -> dict:
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
     refused = [(plan, plan.refusal) for plan in plans if plan.refusal]
     if not task.check_mode:
-        _write(task, plans)
+        kept = _write(task, plans)
+        plans = [replace(plan, replaced=kept.get(plan.item["certificate"])) for plan in plans]
     if refused:
         _refuse(task, refused, [_make_row(plan) for plan in plans])
     return {
@@ -120,8 +132,9 @@ def _look(task: ControllerTask) -> list[dict]:
 def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
     try:
         asked = _read_asked(task, item, seen)
-        before, problem = _judge_kept(asked, seen, item["renew_days"])
-        plan = _Plan(item, seen, asked, before, problem)
+        before, problem = _judge_kept(asked, seen, item)
+        remarks = _list_remarks(item, seen, asked, before) if asked and before and not problem else ()
+        plan = _Plan(item, seen, asked, before, problem, warnings=tuple(remarks))
         answer = item["issued"] or ("" if task.check_mode else seen["issued"])
         if not problem or not answer:
             if problem and not task.check_mode:
@@ -175,7 +188,7 @@ def _read_asked(task: ControllerTask, item: dict, seen: dict) -> _Asked | None:
 # --- 2 -----------------------------------------------------------------------------------------------------------
 
 
-def _judge_kept(asked: _Asked | None, seen: dict, renew_days: int) -> tuple[Issued | None, str]:
+def _judge_kept(asked: _Asked | None, seen: dict, item: dict) -> tuple[Issued | None, str]:
     """The host's present certificate, and why it cannot stay."""
     if not seen["certificate"]:
         return None, "there is none yet"
@@ -186,13 +199,44 @@ def _judge_kept(asked: _Asked | None, seen: dict, renew_days: int) -> tuple[Issu
         return None, f"the present one cannot stay: {error}"
     if asked is None or before.facts.key_id != asked.content.key_id:
         return before, "the present one belongs to another key"
-    wanted = asked.content.subject.rfc4514_string(), asked.content.alternatives
-    # An issuer may have changed the names. Only who has asked for others since then is to get another certificate.
-    if seen["newer"] and before.names != wanted:
-        return before, "other names were asked for since the present one was issued"
-    if before.ends_within(datetime.timedelta(days=renew_days)):
+    # An issuer may have changed what was requested, so the two CSRs are compared, and not CSR and certificate.
+    if seen["asked"] and seen["asked"] != asked.digest:
+        return before, "the CSR has changed since the present one was issued"
+    # Releases up to 0a87812 left no note. They certified keys that they had generated, and went by the files' times.
+    if not (seen["asked"] or seen["foreign_key"]) and seen["newer"] and _list_differences(before, asked):
+        return before, "other names or purposes were asked for since the present one was issued"
+    if item["renew"]:
+        return before, "its renewal was asked for"
+    if before.ends_within(datetime.timedelta(days=item["renew_days"])):
         return before, f"the present one ends at {before.shown['not_after']}"
     return before, ""
+
+
+def _list_differences(present: Issued, asked: _Asked) -> list[str]:
+    (subject, names), content = present.names, asked.content
+    purposes = set(content.purposes) - set(present.facts.extended_key_usage or content.purposes)
+    lacks = [*sorted(set(content.alternatives) - set(names)), *map(usages.name_extended_key_usage, sorted(purposes))]
+    surplus = sorted(set(names) - set(content.alternatives))
+    return [
+        *([f"has the subject {subject}"] if subject != content.subject.rfc4514_string() else []),
+        *([f"lacks {', '.join(lacks)}"] if lacks else []),
+        *([f"also has {', '.join(surplus)}, which its successor would lack"] if surplus else []),
+    ]
+
+
+def _list_remarks(item: dict, seen: dict, asked: _Asked, kept: Issued) -> Iterator[str]:
+    """How a certificate that stays differs from the inventory."""
+    if seen["foreign_key"] and (differences := _list_differences(kept, asked)):
+        yield (
+            f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
+            f"{describe.make_printable('; '.join(differences))}. Correct request, or replace it now: run the playbook "
+            f"rotate with -e keyops_rotate_key_ids={asked.content.key_id}"
+        )
+    if seen["issuer_id"] and item["issuer_id"] and seen["issuer_id"] != item["issuer_id"]:
+        yield (
+            f"{item['certificate']}: it is from the issuer {describe.make_printable(seen['issuer_id'])}, and the "
+            f"inventory names {item['issuer_id']}. The playbook rotate replaces it"
+        )
 
 
 # --- 3 -----------------------------------------------------------------------------------------------------------
@@ -209,17 +253,26 @@ def _judge(task: ControllerTask, plan: _Plan, asked: _Asked, answer: str) -> _Pl
     return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, after, warnings=tuple(warnings))
 
 
-def _write(task: ControllerTask, plans: Sequence[_Plan]) -> None:
+def _write(task: ControllerTask, plans: Sequence[_Plan]) -> dict[str, str | None]:
+    """By path, where the host keeps the certificate that was replaced."""
     wanted = [
-        {"path": plan.item["certificate"], "content": plan.after.pem, "digest": plan.seen["digest"]}
+        {
+            "path": plan.item["certificate"],
+            "content": plan.after.pem,
+            "digest": plan.seen["digest"],
+            "asked": plan.asked.digest,
+        }
         for plan in plans
-        if plan.after
+        if plan.after and plan.asked
     ]
     # What was handed over in a file is used up, or refused for good.
     judged = [plan for plan in plans if plan.seen["issued"] and (plan.after or plan.refusal)]
     handed = [plan.item["certificate"] + HANDED_OVER for plan in judged]
-    if wanted or handed:
-        task.call("write", {"write": wanted, "remove": handed})
+    rows = task.call("write", {"write": wanted, "remove": handed}).results if wanted or handed else []
+    with checked_form("its certificates"):
+        for row in rows:
+            canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
+    return {row["path"]: row["replaced"] or None for row in rows}
 
 
 def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict]) -> None:
@@ -245,6 +298,7 @@ def _make_row(plan: _Plan) -> dict:
         "certificate": plan.item["certificate"],
         "changed": bool(plan.problem) and not plan.refusal,
         "problem": plan.problem or None,
+        "replaced": plan.replaced,
         "key_id": plan.asked.content.key_id if plan.asked else None,
         "usage": plan.asked.usage if plan.asked else plan.item["usage"],
         "request": plan.asked.pem if plan.asked else None,

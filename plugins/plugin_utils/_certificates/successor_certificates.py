@@ -4,8 +4,8 @@
 
 """Validates the certificate of each successor (issued.py), however it got to ``*.next``.
 
-It may allow more than its CSR requests, with a warning: public CAs add keyEncipherment for RSA keys, and such keys must
-still be rotated. The certificate of an archived key never allows more than encryption.
+It may allow more than its CSR requests, with a warning, so that a CA's fixed profile does not block a rotation.
+The certificate of an archived key never allows more than encryption.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, Refusal, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate.rotation_files import aside, next_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
@@ -48,7 +49,7 @@ def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict
         canonical.check_fields(seen, _SEEN, "a certificate")
     if seen["problem"]:
         return Verdict(seen["digest"], seen["problem"])
-    path, usage = f"{item['certificate']}.next", seen["archived_usage"] or item["usage"] or row["usage"]
+    path, usage = next_of(aside(item, "certificate")), seen["archived_usage"] or item["usage"] or row["usage"]
     try:
         certificate = issued.read(seen["certificate"])
         terms = _make_terms(certificate, seen, row["next_key_id"], usage if usage in USAGE_BITS else None)

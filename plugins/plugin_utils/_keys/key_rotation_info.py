@@ -20,9 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import KeyHistory, Wish
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 
 #: Whoever gave the moment ``before`` may have another clock; so long it is waited for.
 _CLOCKS_DIFFER = datetime.timedelta(seconds=5)
@@ -33,13 +34,26 @@ def run(task: ControllerTask) -> dict:
     wish = _read_wish(task)
     reply = task.call("look")
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
+    # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
+    if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
+        raise explain_missing(task.vault.place.partition(" ")[2])
     history = _read_history(task, rows)
     results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
+    results = _hold_shared(task, results)
     remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, wish, history)]
     result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
     result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
     warnings = [*(reply.raw.get("warnings") or []), *remarks]
     return {**result, "warnings": warnings} if warnings else result
+
+
+def _hold_shared(task: ControllerTask, results: list[dict]) -> list[dict]:
+    risky = [rotation_decisions.may_split(row, item) for row, item in zip(results, task.params["keys"])]
+    if task.vault is None or not any(risky):
+        return results
+    hosts = set(task.hosts) - {task.host}
+    others = {host: keys for host, keys in places.find_everywhere(task.vault, hosts).items() if host in hosts}
+    return [rotation_decisions.hold_shared(row, others) if is_risky else row for row, is_risky in zip(results, risky)]
 
 
 def _find_named(task: ControllerTask, reply: HostReply, rows: list[dict], key_ids: list[str]) -> dict[str, bool]:

@@ -16,7 +16,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 
 
 @dataclass(frozen=True)
@@ -65,8 +67,10 @@ def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
         item: the key's options.
     """
     since = history.made.get(row["key_id"]) or (times.parse(row["modified"]) if row["modified"] else None)
-    reasons = list(_find_reasons(row, item, wish, since)) if since else []
-    state = "due" if reasons and row["state"] == "current" else row["state"]
+    of_key = list(_find_reasons(row, item, wish, since)) if since else []
+    reasons = [*of_key, *_find_reasons_of_certificate(row, item, wish)]
+    due = "renew" if item["reuse_key"] and not of_key else "due"
+    state = due if reasons and row["state"] == "current" else row["state"]
     shown = ("key", "key_id", "next", "next_key_id", "algorithm", "usage", "not_after", "problem")
     return {
         **{name: row[name] for name in shown},
@@ -104,12 +108,43 @@ def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -
         yield f"it was made before {times.write_time(wish.before)}"
     if item["algorithm"] and item["algorithm"] != row["algorithm"]:
         yield f"its algorithm is {row['algorithm']}, and {item['algorithm']} is wanted"
-    if row["not_after"] and wish.is_near(times.parse(row["not_before"]), times.parse(row["not_after"])):
-        yield f"its certificate ends at {row['not_after']}"
     rule = wish.policy.rule_for(row["usage"]).get("originator_usage_period") if wish.policy else None
     if rule and wish.is_near(since, times.find_period_end(since, rule.value)):
         end = times.write_time(times.find_period_end(since, rule.value))
         yield f"its period of use ({rule.value}, {rule.source}) ends at {end}"
+
+
+def _find_reasons_of_certificate(row: dict, item: dict, wish: Wish) -> Iterator[str]:
+    if row["not_after"] and wish.is_near(times.parse(row["not_before"]), times.parse(row["not_after"])):
+        yield f"its certificate ends at {row['not_after']}"
+    if row["issuer_id"] and item["issuer_id"] and row["issuer_id"] != item["issuer_id"]:
+        yield f"its certificate is from the issuer {show(row['issuer_id'])}, and {item['issuer_id']} is wanted"
+
+
+def may_split(planned: dict, item: dict) -> bool:
+    """Whether a rotation could leave other hosts unable to decrypt what is encrypted to this one, unasked."""
+    return planned["state"] == "due" and planned["usage"] not in SIGNING and not item["split_shared"]
+
+
+def hold_shared(planned: dict, others: Mapping[str, Mapping[str, str]]) -> dict:
+    """The row, with the state ``shared`` if another host uses its key.
+
+    Args:
+        others: by host, which archived key belongs at which path. A predecessor's path ends in its key ID.
+    """
+    key_id = planned["key_id"]
+    hosts = sorted(
+        host
+        for host, keys in others.items()
+        if any(each == key_id and f".{key_id[:16]}" not in path for path, each in keys.items())
+    )
+    if not hosts:
+        return planned
+    problem = (
+        f"{planned['key']} is also in use on {', '.join(hosts)}, and rotating it would give each host a key of its "
+        "own. If you want that, give split_shared: true; otherwise see docs/rotation.md, Keys that hosts share"
+    )
+    return {**planned, "state": "shared", "problem": problem}
 
 
 def _is_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:

@@ -15,10 +15,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
 
 #: Members that are always there, and their types; and those that are a text or None.
-_LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "old": list}
+_LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "foreign": bool, "old": list}
 _LOOKED_TEXTS = (
     *("key_id", "algorithm", "usage", "archived", "modified", "not_before", "not_after"),
-    *("old_key_id", "next_key_id", "next_archived", "problem"),
+    *("old_key_id", "next_key_id", "next_archived", "problem", "issuer_id"),
 )
 _OLD = {"key": str, "key_id": str, "modified": str, "signs": bool}
 _OLD_TEXTS = ("archived", "replaced")

@@ -26,7 +26,9 @@ if importlib.util.find_spec("hvac"):
     importlib.import_module("ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao")
 
 
-def open_vault(options: Mapping[str, object] | None, check_mode: bool = False, make: bool = True) -> Vault:
+def open_vault(
+    options: Mapping[str, object] | None, check_mode: bool = False, make: bool = True, may_miss: bool = False
+) -> Vault:
     """The vault that the option ``vault`` names.
 
     Args:
@@ -34,6 +36,7 @@ def open_vault(options: Mapping[str, object] | None, check_mode: bool = False, m
         check_mode: open for reading only and make nothing.
         make: a missing SQLite vault is made; in check mode it behaves as an empty one. Otherwise it must be there: a
             mistyped path must not look like a vault that holds nothing.
+        may_miss: a missing SQLite vault is an ``EmptyVault``, and is not made.
 
     Raises:
         OptionError: when the option is missing or incomplete.
@@ -49,7 +52,7 @@ def open_vault(options: Mapping[str, object] | None, check_mode: bool = False, m
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
     else:
-        vault = _open_sqlite(options.get("path"), check_mode, make)
+        vault = _open_sqlite(options.get("path"), check_mode, make, may_miss)
     vault.place = place_of(options)
     return vault
 
@@ -69,21 +72,28 @@ def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
     return OpenBaoVault(read_server_options(options, os.environ), writable=not check_mode)
 
 
-def _open_sqlite(path: object, check_mode: bool, make: bool) -> Vault:
+def _open_sqlite(path: object, check_mode: bool, make: bool, may_miss: bool) -> Vault:
     if not isinstance(path, str) or not os.path.isabs(path) or path.endswith("/") or "\0" in path:
         raise OptionError("vault.path: the SQLite vault needs the absolute path of its file")
     path = os.path.normpath(path)
     present = sqlite_file.check(path)
     # An empty file is what a run leaves that was killed before it made the tables.
     holds = present and os.path.getsize(path) > 0
+    if not holds and may_miss:
+        return EmptyVault()
     if not holds and not make:
-        raise VaultUnavailable(f"vault.path: there is no vault at {path}; name the one that key_archive has made")
+        raise explain_missing(path)
     if check_mode:
         return SqliteVault(path, writable=False) if holds else EmptyVault()
     if not present:
         sqlite_file.make(path)
         sqlite_file.check(path)
     return SqliteVault(path)
+
+
+def explain_missing(path: str) -> VaultUnavailable:
+    """That there is no SQLite vault at a path."""
+    return VaultUnavailable(f"vault.path: there is no vault at {path}; name the one that key_archive has made")
 
 
 class EmptyVault(Vault):

@@ -50,6 +50,9 @@ argument_specs:
             breaks one of its rules is refused.
           - Without it, nothing is compared with a policy.
         type: raw
+      keyops_state_dir:
+        description: Folder on the host for receipts. The default is that of the modules.
+        type: path
       keyops_strict:
         description:
           - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are

@@ -16,6 +16,7 @@
              else __keyops_wanted | zip(__keyops_issued.results) | map('combine') | selectattr('issued') }}
         vault: "{{ keyops_vault | default(omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_installed
       vars:
         __keyops_wanted: "{{ __keyops_uncertified | map('first') | list }}"

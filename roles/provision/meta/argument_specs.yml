@@ -73,6 +73,13 @@ argument_specs:
       keyops_state_dir:
         description: Folder on the host for receipts. The default is that of the modules.
         type: path
+      keyops_rotation_notify:
+        description:
+          - A file of tasks that tells the services when a key or certificate has changed, as an absolute path on the controller.
+            It is included with C(keyops_switched), a list with C(key), C(key_id), C(old_key_id) and C(certificate). A new key with
+            its first certificate is left out.
+          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
+        type: path
       keyops_strict:
         description:
           - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are

@@ -10,7 +10,7 @@
   block:
     - name: Generate the missing keys, archive the nonsigning ones, and make certificate requests
       keyops.lifecycle.provisioned_keys:
-        generate: "{{ __keyops_wanted | keyops.lifecycle.key_options('private_key') }}"
+        generate: "{{ __keyops_wanted | keyops.lifecycle.key_options('private_key', keyops_issuer) }}"
         archive: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
         request: "{{ __keyops_wanted | keyops.lifecycle.key_options('csr') }}"
         key_owner: "{{ keyops_key_owner }}"

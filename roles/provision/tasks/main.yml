@@ -21,3 +21,4 @@
   when: >-
     __keyops_generated.error_class | default('') == 'KeyLost'
     or __keyops_present_keys | keyops.lifecycle.by_issuer(keyops_issuer) | length > 0
+    or __keyops_present_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0

@@ -40,6 +40,14 @@
       changed_when: true
       when: __keyops_recovery.failed | default(false) and __keyops_recovery.changed | default(false)
 
+    - name: Bring the services up to date
+      ansible.builtin.include_role:
+        name: keyops.lifecycle.services
+        tasks_from: update.yml
+      vars:
+        __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
+      when: keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
+
 - name: Say which certificates stay in the archive
   ansible.builtin.debug:
     msg: >-

@@ -106,9 +106,10 @@ argument_specs:
         type: path
       keyops_rotation_notify:
         description:
-          - A file of tasks that tells the services, as an absolute path on the controller. It is included by a handler,
-            with C(keyops_switched), a list with C(key), C(key_id), C(old_key_id) and C(certificate).
-          - Handlers of your own play can listen to C(keyops key rotated) instead.
+          - A file of tasks that tells the services when a key or certificate has changed, as an absolute path on the controller.
+            It is included with C(keyops_switched), a list with C(key), C(key_id), C(old_key_id) and C(certificate). A new key with
+            its first certificate is left out.
+          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_strict:
         description:

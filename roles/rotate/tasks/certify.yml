@@ -16,10 +16,10 @@
     loop_var: __keyops_row
     label: "{{ __keyops_row.next }}"
   vars:
-    __keyops_item: "{{ keyops_keys | selectattr('key', 'eq', __keyops_row.key) | first }}"
+    __keyops_item: "{{ __keyops_successors | selectattr('place', 'eq', __keyops_row.key) | first }}"
     keyops_to_certify:
       key: "{{ __keyops_row.next }}"
       key_id: "{{ __keyops_row.next_key_id }}"
       usage: "{{ __keyops_item.usage }}"
-      request: "{{ __keyops_item.request.path ~ '.next' if 'request' in __keyops_item else '' }}"
-      certificate: "{{ __keyops_item.certificate }}.next"
+      request: "{{ __keyops_item.request.path if 'request' in __keyops_item else '' }}"
+      certificate: "{{ __keyops_item.certificate }}"

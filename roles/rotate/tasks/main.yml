@@ -20,13 +20,23 @@
 - name: See what is due
   ansible.builtin.import_tasks: plan.yml
 
+- name: Renew the certificates of keys that stay
+  ansible.builtin.include_tasks: renew.yml
+  when: __keyops_renewed_keys | length > 0
+
 - name: Make, archive and certify the new keys
   ansible.builtin.include_tasks: successors.yml
   when: __keyops_successors | length > 0
 
 - name: Let them take their places, and notify the services
   ansible.builtin.include_tasks: switch.yml
-  when: keyops_rotation.results | default([]) | rejectattr('state', 'in', ['current', 'missing']) | length > 0
+  when: __keyops_switching | bool
+
+- name: Bring the services up to date
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.services
+    tasks_from: update.yml
+  when: __keyops_has_services | bool and not (__keyops_switching | bool)
 
 - name: Remove the old keys whose time is over
   ansible.builtin.include_tasks: retire.yml
@@ -39,7 +49,7 @@
   run_once: true
   when: not (keyops_strict | bool)
 
-- name: Stop where a key is lost
+- name: Stop where a key is lost, shared, or cannot be renewed
   ansible.builtin.fail:
-    msg: "{{ keyops_rotation.lost }}"
-  when: keyops_rotation.lost | default('', true) | length > 0
+    msg: "{{ __keyops_left_undone | join('. ') }}"
+  when: __keyops_left_undone | length > 0

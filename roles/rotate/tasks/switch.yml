@@ -34,7 +34,15 @@
     __keyops_to_archive: "{{ keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_there)) | keyops.lifecycle.key_options('key_archive') }}"
   when: keyops_recovery_groups | length > 0 and __keyops_to_archive | length > 0 and not ansible_check_mode
 
-- name: Tell the services now
+- name: Bring the services up to date
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.services
+    tasks_from: update.yml
+  vars:
+    __keyops_rotated_keys: "{{ __keyops_switch.results | selectattr('changed') | map(attribute='key') | list }}"
+  when: __keyops_has_services | bool
+
+- name: Run the handlers now
   ansible.builtin.meta: flush_handlers
 
 - name: Note that they know

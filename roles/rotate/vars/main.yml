@@ -9,3 +9,17 @@ __keyops_rotation_keys: >-
 # The successors, as items like those of keyops_keys: the same options, at the place and with the request of a successor.
 __keyops_successors: >-
   {{ keyops_keys | keyops.lifecycle.successor_keys(keyops_rotation.results | default([]), __keyops_rotation_keys) }}
+__keyops_switching: "{{ keyops_rotation.results | default([]) | selectattr('state', 'in', ['due', 'waiting', 'ready', 'switched']) | length > 0 }}"
+__keyops_has_services: "{{ keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0 }}"
+# The keys whose certificates are renewed. Without an issuer, the tasks that certify successors are one.
+__keyops_renewed_paths: "{{ keyops_rotation.results | default([]) | selectattr('state', 'eq', 'renew') | map(attribute='key') | list }}"
+__keyops_renewed_keys: >-
+  {{ [{'issuer': keyops_issuer or ({'tasks': keyops_rotation_certify} if keyops_rotation_certify is defined else {})}]
+     | product(keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_renewed_paths)) | selectattr('request', 'defined'), [{'renew': true}])
+     | map('combine') | selectattr('issuer') | list }}
+# What this run cannot do.
+__keyops_left_undone: >-
+  {{ [keyops_rotation.lost | default('', true)] | select | list
+     + keyops_rotation.results | default([]) | selectattr('state', 'eq', 'shared') | map(attribute='problem') | list
+     + __keyops_renewed_paths | difference(__keyops_renewed_keys | map(attribute='key'))
+       | product(['must be renewed, but has no request and issuer. Give them, or replace its certificate yourself']) | map('join', ' ') | list }}

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import keys_to_archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -120,7 +121,10 @@ def _make_subject(item: dict, facts: KeyFacts) -> evidences.Subject:
         facts,
         "" if reference.is_token(item["key"]) else reference.parse_stored(item["key"])[0],
         item["usage"],
-        evidences.read_named(item["certificates"]),
+        (
+            *evidences.read_named(item["certificates"]),
+            *certificate_files.read_own(item.get("certificate"), facts.key_id, None),
+        ),
         item["accept_declared_usage"],
     )
 

@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import path_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
@@ -44,12 +46,22 @@ class CertificateFile:
         return b"".join(pem.write(part.kind.upper(), part.der) for part in self.parts).decode()
 
 
-def read(path: str) -> CertificateFile | None:
-    """The file at this path, or None if there is none."""
+def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
+    """The file at this path, or None if there is none. With a passphrase it may be a keystore."""
     existing = _files.read_existing(path, follow_links=True)
     if existing is None:
         return None
     try:
+        if passphrase and key_bundles.is_keystore(existing.content):
+            with path_in_errors(path):
+                certificates = key_bundles.import_keystores().read(existing.content, passphrase).certificates
+            return CertificateFile(existing, tuple(certificate_reading.read_der(der, path) for der in certificates))
         return CertificateFile(existing, certificate_reading.parse(existing.content, path))
     except FormatError as error:
         return CertificateFile(existing, (), str(error))
+
+
+def read_own(path: str | None, key_id: str, passphrase: str | None) -> list[CertificateFacts]:
+    """The certificates of this key in a file; none without one."""
+    found = read(path, passphrase) if path else None
+    return [certificate for certificate in found.certificates if certificate.key_id == key_id] if found else []

@@ -5,23 +5,36 @@
 """The files of requests and certificates, for key_certificate: the controller judges, and this reads and writes.
 
 Step ``look``: the existing files, as results. Nothing but certificates and requests leaves the host, whatever the paths
-name. Step ``write``: the relay is ``{"write": [{"path", "content", "digest"}], "remove": [paths]}``. A file is replaced
-whole, and only while it is as it was looked at.
+name. Step ``write``: the relay is ``{"write": [{"path", "content", "digest", "asked"}], "remove": [paths]}``, and the
+results are ``{"path", "replaced"}``. A file is replaced whole, and only while it is as it was looked at. The
+certificate that it had is kept first (installed_certificates.py).
 """
 
 from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import (
+    certificate_files,
+    installed_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.certificate_files import CertificateFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
+    choose_next_protection,
+    path_in_errors,
+    read_facts,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 #: Behind the path of a certificate, where tasks of the user's own put what their issuer gave.
 HANDED_OVER = ".issued"
@@ -32,13 +45,14 @@ _MODE = 0o644
 
 def run(task: HostTask) -> FlowResult:
     """See the module's docstring."""
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == "write":
-        _write(task.relay["write"])
+        rows = _write(task.relay["write"], {item["certificate"]: item for item in task.params["keys"]}, state_dir)
         for path in task.relay["remove"]:
             _files.remove(path)
-        return FlowResult(True, [])
+        return FlowResult(True, rows)
     _check_paths(task.params["keys"])
-    return FlowResult(False, [_look_at(item) for item in task.params["keys"]])
+    return FlowResult(False, [_look_at(item, state_dir) for item in task.params["keys"]])
 
 
 def _check_paths(items: Sequence[dict]) -> None:
@@ -55,14 +69,41 @@ def _check_paths(items: Sequence[dict]) -> None:
             taken.add(place)
 
 
-def _look_at(item: dict) -> dict:
-    request, dummy_digest = _read(item["path"], certificate_parts.REQUEST)
-    certificate, digest = _read(item["certificate"], certificate_parts.CERTIFICATE)
-    issued = "" if item["issued"] else _read(item["certificate"] + HANDED_OVER, certificate_parts.CERTIFICATE)[0]
-    is_newer = bool(request and certificate) and _read_time_of_change(item["path"]) > _read_time_of_change(
-        item["certificate"]
-    )
-    return {"request": request, "certificate": certificate, "digest": digest, "issued": issued, "newer": is_newer}
+def _look_at(item: dict, state_dir: str) -> dict:
+    request, found = _read(item["path"], certificate_parts.REQUEST), _read_certificate(item)
+    issued = None if item["issued"] else _read(item["certificate"] + HANDED_OVER, certificate_parts.CERTIFICATE)
+    texts = {"request": request, "certificate": found, "issued": issued}
+    row: dict = {name: file.text if file else "" for name, file in texts.items()}
+    has_both = bool(row["request"] and row["certificate"])
+    note = installed_certificates.read_note(state_dir, found)
+    return {
+        **row,
+        "digest": found.digest if found else "",
+        "newer": has_both and _read_time_of_change(item["path"]) > _read_time_of_change(item["certificate"]),
+        "asked": note.asked if note else "",
+        "issuer_id": note.issuer_id if note else "",
+        "foreign_key": has_both and note is None and _is_foreign_key(item),
+    }
+
+
+def _is_foreign_key(item: dict) -> bool:
+    """Whether another program generated the key file. False where the task does not let us see that."""
+    if not item["key"] or not os.path.isabs(item["key"]):
+        return False
+    try:
+        facts = read_facts(item["key"], item["passphrase"])
+    except (KeyUnreadable, FileError):  # csr reports these; this module also works without access to the key
+        return False
+    return facts is not None and facts.bound_usage is None
+
+
+def _read_certificate(item: dict) -> CertificateFile | None:
+    if not key_bundles.is_wanted(item):
+        return _read(item["certificate"], certificate_parts.CERTIFICATE)
+    found = certificate_files.read(item["certificate"], item["passphrase"])
+    if found and key_bundles.is_keystore(found.file.content):
+        read_facts(item["key"], item["passphrase"])  # names a missing password
+    return found and replace(found, parts=tuple(found.certificates))
 
 
 def _read_time_of_change(path: str) -> int:
@@ -72,32 +113,49 @@ def _read_time_of_change(path: str) -> int:
         raise explain_error(error, path) from error
 
 
-def _read(path: str, kind: str) -> tuple[str, str]:
-    """The certificates or requests in the file, as PEM, and the file's digest; both are empty without one.
-
-    Raises:
-        FileError: it holds something else.
-    """
+def _read(path: str, kind: str) -> CertificateFile | None:
+    """The file with certificates or CSRs, or None; raises FileError if it holds something else."""
     found = certificate_files.read(path)
     if found is None:
-        return "", ""
+        return None
     content = found.file.content
     # What a killed program has left of a certificate counts as none.
     if found.problem and content.strip() and not content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
         raise FileError(f"{path}: there is no {kind} in it; it is not touched, so name another path")
     if pem.names_private_key(content) or any(part.kind != kind for part in found.parts):
         raise FileError(f"{path}: there is more than a {kind} in it; it is not touched, so name another path")
-    return found.text, found.digest
+    return found
 
 
-def _write(wanted: Sequence[dict]) -> None:
-    seen = [_files.read_existing(new["path"]) for new in wanted]
-    for new, existing in zip(wanted, seen):
+def _write(wanted: Sequence[dict], items: Mapping[str, dict], state_dir: str) -> list[dict]:
+    files, seen, notes, rows = [], [], [], []
+    for new in wanted:
+        item, existing = items[new["path"]], _files.read_existing(new["path"])
         if (hashlib.sha256(existing.content).hexdigest() if existing else "") != new["digest"]:
             raise FileError(f"{new['path']}: another process changed it meanwhile; run again")
-    protections = [choose_next_protection(existing, None, None, None, _MODE, _MODE) for existing in seen]
-    files = [
-        _files.NewFile(new["path"], new["content"].encode(), **protection, inherits=True)
-        for new, protection in zip(wanted, protections)
-    ]
+        certificates = certificate_reading.parse(new["content"].encode(), new["path"])
+        copies = installed_certificates.make_copy(state_dir, _read_certificate(item))
+        note = installed_certificates.Note(new["asked"], item["issuer_id"] or "", copies[0].path if copies else "")
+        notes += [*copies, installed_certificates.make_note(state_dir, certificates[0].der, note)]
+        files.append(_make_file(item, existing, certificates))
+        seen.append(existing)
+        rows.append({"path": new["path"], "replaced": note.replaced})
+    installed_certificates.store(notes)
     _files.replace_all(files, seen)
+    return rows
+
+
+def _make_file(
+    item: dict, existing: _files.ExistingFile | None, certificates: Sequence[CertificateFacts]
+) -> _files.NewFile:
+    path, ders = item["certificate"], [certificate.der for certificate in certificates]
+    if not key_bundles.is_wanted(item):
+        content = b"".join(pem.write("CERTIFICATE", der) for der in ders)
+        protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
+        return _files.NewFile(path, content, **protection, inherits=True)
+    with path_in_errors(path):
+        facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
+        if existing is None or facts is None or facts.key_id != certificates[0].key_id:
+            raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
+        content = key_bundles.compose(existing.content, existing.content, ders, item["passphrase"])
+    return _files.NewFile(path, content, **_files.choose_next_protection(existing, None, None, None), inherits=True)

@@ -19,8 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
     OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_content, read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
@@ -39,7 +39,7 @@ def read_key(item: dict, check_mode: bool, tokens: Any) -> Any:
         if check_mode:
             return None  # the same check run would have made it
         raise KeyNotFound("there is no key; make it with private_key first")
-    return key or key_file.load(read_content(path), item["passphrase"])
+    return key or key_bundles.load(read_content(path), item["passphrase"])
 
 
 def content_of(item: dict, key: Any, usage: str, statement: Any) -> request_profiles.Content:

@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
     check_new,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import check_new_passphrase, read_mode
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
@@ -52,6 +53,7 @@ class Wish:
     Attributes:
         algorithm: empty where none is named: an existing key may have any, and a new one gets the usual one.
         path, passphrase, mode, owner, group: of a key file. None for the last three: as they are.
+        certificate: path of the key's certificate, or None; ``is_bundle`` if that is the key's own file.
         token: of a key on a token: ``_flow.generate.token_options.TokenWish``; None for a file.
     """
 
@@ -68,6 +70,8 @@ class Wish:
     destroy_unarchived: bool
     lost: str
     token: Any = None
+    certificate: str | None = None
+    is_bundle: bool = False
 
     @property
     def new_algorithm(self) -> str:
@@ -166,6 +170,8 @@ def _read_wish(item: dict) -> Wish:
             kind = "a key file" if named.uri else "a key on a token"
             raise OptionError(f"{name}: says something of {kind}, and this key is none; leave it out")
     check_new_passphrase(item["passphrase"])
+    if item["certificate"] and not os.path.isabs(item["certificate"]):
+        raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")
     same = ("key", "state", "regenerate", "passphrase", "owner", "group", "destroy_unarchived", "lost")
     return Wish(
         path=named.path,
@@ -173,6 +179,8 @@ def _read_wish(item: dict) -> Wish:
         algorithm=item["algorithm"] or "",
         mode=None if item["mode"] is None else read_mode(item["mode"]),
         token=_read_token_wish(item, named.uri) if named.uri else None,
+        certificate=item["certificate"],
+        is_bundle=key_bundles.is_wanted(item),
         **{name: item[name] for name in same},
     )
 

@@ -16,13 +16,16 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _mistaken_secrets, _platform, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     HalvesDiffer,
     KeyExists,
     KeyopsError,
     KeyUnreadable,
+    OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.key_plan import (
     Decision,
     ExistingKey,
@@ -36,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
@@ -70,11 +74,11 @@ class Files:
         if existing is None:
             return None
         try:
-            facts = key_file.facts_of(existing.content, wish.passphrase)
+            facts = key_bundles.read_facts(existing.content, wish.passphrase)
             if facts.container == "openssh":
                 # Its public half is in clear: only loading it shows whether the passphrase fits.
                 key_file.load(existing.content, wish.passphrase)
-            encrypted = key_file.is_encrypted(existing.content)
+            encrypted = facts.container == "pkcs12" or key_file.is_encrypted(existing.content)
         except KeyopsError as error:
             raise type(error)(f"{wish.key}: {error}") from error
         receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
@@ -86,8 +90,11 @@ class Files:
         unprotected = []
         if existing.usage is None:
             unprotected.append("nothing shows its usage")
-        if existing.facts.container not in ("pkcs8", "encrypted-pkcs8"):
+        if existing.facts.container not in ("pkcs8", "encrypted-pkcs8", "pkcs12"):
             unprotected.append(f"its file is in the {existing.facts.container} format, not PKCS#8")
+        if unprotected and wish.regenerate != "full_idempotence":
+            objection = _compare_with_certificate(wish, existing)
+            unprotected = [*unprotected, objection] if objection else []
         if existing.encrypted != (wish.passphrase is not None):
             unprotected.append("its file is encrypted" if existing.encrypted else "its file is not encrypted")
         return unprotected
@@ -111,9 +118,10 @@ class Files:
             OptionError: nothing but this collection would open the new key.
             HalvesDiffer: a key that is to go because it is archived is not the archived one.
         """
+        wish = decision.wish
+        _check_keystore(decision)
         if decision.action == "keep":
             return
-        wish = decision.wish
         if decision.action in ("create", "replace"):
             _mistaken_secrets.refuse_new(f"{wish.key}: passphrase", wish.passphrase)
         _require_archived_itself(decision)
@@ -124,7 +132,7 @@ class Files:
                 _files.check_target(wish.path)
             else:
                 _files.check_target(wish.path, wish.owner, wish.group)
-            if decision.action in ("remove", "replace"):
+            if decision.action == "replace" or (decision.action == "remove" and not wish.is_bundle):
                 key_file.check_only_key(decision.present_key.present_file.content)
         except FileError as error:
             raise error if str(error).startswith(wish.path) else type(error)(f"{wish.key}: {error}") from error
@@ -133,7 +141,7 @@ class Files:
 
     def prove(self, wish: Wish, existing: ExistingKey) -> bytes | None:
         """A signing key's statement that it signs (_statements/signing_proof.py)."""
-        private_key = key_file.check_fully(key_file.load(existing.present_file.content, wish.passphrase))
+        private_key = key_file.check_fully(key_bundles.load(existing.present_file.content, wish.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
     def carry_out(
@@ -188,13 +196,57 @@ class _New:
     file: _files.NewFile
 
 
+def _compare_with_certificate(wish: Wish, existing: ExistingKey) -> str | None:
+    """Why the certificate does not confirm the declared usage of another program's key; None if it does."""
+    if not wish.certificate:
+        return "if it has a certificate, give its path as certificate"
+    # Not at the top: keys that were generated here carry their usage.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+
+    own = certificate_files.read_own(wish.certificate, existing.facts.key_id, wish.passphrase)
+    for each in own:
+        if not usages.agrees(wish.usage, each.key_usage, each.extended_key_usage, each.is_authority):
+            purposes = map(usages.name_extended_key_usage, each.extended_key_usage or ())
+            allowed = ", ".join([*(each.key_usage or ["any key usage"]), *purposes])
+            return f"its certificate {wish.certificate} allows {allowed}, which is not the usage {wish.usage}"
+    return None if own else f"{wish.certificate} has no certificate of this key"
+
+
+def _is_new_keystore(wish: Wish) -> bool:
+    return wish.is_bundle and reference.is_stored(wish.path)
+
+
+def _check_keystore(decision: Decision) -> None:
+    """A recovery writes PEM, and nothing notices that a PKCS#12 file is lost: so no archived key lives in one."""
+    wish, existing = decision.wish, decision.existing
+    if not (existing.facts.container == "pkcs12" if existing else _is_new_keystore(wish)):
+        return
+    if wish.usage in NONSIGNING:
+        raise OptionError(
+            f"{wish.key}: a key of the usage {wish.usage} cannot live in a PKCS#12 keystore. Keep it in a PEM file "
+            "(openssl pkcs12 -nocerts); the playbook archive also archives it from the keystore"
+        )
+    if decision.action == "replace" or (decision.action == "remove" and not wish.is_bundle):
+        raise KeyExists(f"{wish.key}: it is a keystore, and is neither replaced nor removed; rotate replaces its key")
+    if decision.action == "create":
+        key_bundles.import_keystores().check_password(wish.passphrase)
+
+
+def _serialize(key: PrivateKey, wish: Wish) -> bytes:
+    if not _is_new_keystore(wish):
+        return key_file.serialize(key, wish.passphrase)
+    keystores, alias = key_bundles.import_keystores(), os.path.splitext(os.path.basename(wish.path))[0]
+    return keystores.write(keystores.Keystore(key, alias), [], wish.passphrase)
+
+
 def _require_archived_itself(decision: Decision) -> None:
     """Archives are confirmed by key ID, which comes from the public half: the private half must be that key."""
     wish = decision.wish
     if not relies_on_archive(decision):
         return
     try:
-        key_file.check_fully(key_file.load(decision.present_key.present_file.content, wish.passphrase))
+        key_file.check_fully(key_bundles.load(decision.present_key.present_file.content, wish.passphrase))
     except KeyUnreadable as error:
         raise HalvesDiffer(
             f"{wish.key}: {error}. So no archive shows that this private key can come back, and it is neither removed "
@@ -205,7 +257,7 @@ def _require_archived_itself(decision: Decision) -> None:
 def _make(decisions: Sequence[Decision]) -> list[_New]:
     keys = generate([(decision.wish.new_algorithm, decision.wish.usage) for decision in decisions])
     contents = _map_all(
-        lambda pair: key_file.serialize(pair[0], pair[1].wish.passphrase),
+        lambda pair: _serialize(pair[0], pair[1].wish),
         list(zip(keys, decisions)),
         any(decision.wish.passphrase for decision in decisions),
     )

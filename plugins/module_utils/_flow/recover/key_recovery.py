@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     WrongPassphrase,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
     check_new_passphrase,
     load_sound,
@@ -124,7 +125,7 @@ def _run(task: HostTask, state_dir: str, on_tokens: Any) -> FlowResult:
         _write_receipts(state_dir, receipts, [item.options["key"] for item in missing])  # 5
         if new_folder:
             _files.make_private_folder(new_folder)
-        _write([item for item in missing if item.path], opened)
+        _write([item for item in missing if item.path], opened, certificates)
         for item in missing:
             if not item.path:
                 on_tokens.write(item.key_id)
@@ -219,7 +220,11 @@ def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: dict, on_toke
     return recovered
 
 
-def _write(missing: list[_Wanted], opened: dict[str, approved_keys.Opened]) -> None:
+def _write(
+    missing: list[_Wanted],
+    opened: dict[str, approved_keys.Opened],
+    certificates: dict[str, recovered_certificates.Certificates],
+) -> None:
     files = []
     for item in missing:
         options = item.options
@@ -228,6 +233,8 @@ def _write(missing: list[_Wanted], opened: dict[str, approved_keys.Opened]) -> N
             raise AssertionError("a key that stays wrapped goes into a token")
         key = key_file.bind_usage(recovered.key, recovered.record.usage)
         content = key_file.serialize(key, options["passphrase"])
+        if key_bundles.is_wanted(options):
+            content = key_bundles.compose(content, content, certificates[item.key_id].known[:1], options["passphrase"])
         files.append(_files.NewFile(item.path, content, read_mode(options["mode"]), options["owner"], options["group"]))
     for item, created in zip(missing, _files.write_new(files)):
         if not created:  # somebody else wrote it since step 1; create-only, so it is whole and untouched

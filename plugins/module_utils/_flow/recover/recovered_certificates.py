@@ -6,7 +6,8 @@
 
 - ``certificates_path`` gets all certificates that the records have, newest first. The file keeps those that it has. One
   that holds anything else than certificates of its key is refused before anything is written.
-- ``certificate`` is the file that services read: it gets the newest certificate, unless the file exists.
+- ``certificate`` is the file that services read: it gets the newest certificate, unless the file exists. If it is
+  the key's own file, key_recovery.py writes both at once.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _owners
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
@@ -77,6 +79,7 @@ def gather(items: Sequence[dict], records: Mapping[str, Sequence[Record]], new_f
         OptionError: a file is named that two keys would share, or a path that is not absolute.
         FileError: one cannot be written, or holds something else.
     """
+    items = [{**item, "certificate": None} if key_bundles.is_wanted(item) else item for item in items]
     places = [item[name] for item in items for name in ("certificates_path", "certificate") if item.get(name)]
     keys = {item["key"] for item in items}
     if len({*places, *keys}) < len(places) + len(keys):

@@ -10,6 +10,7 @@
   successor's must be there, valid, and of its key; a nonsigning successor must have the archive that the controller
   has confirmed and this host's receipt names. In this order:
 
+  0. Where key and certificate share a file, the successor is rewritten as such a file.
   1. The successor gets mode, owner, group and extended attributes; so do its certificate and its request from the old
      ones. It is noted that the old key is replaced, and remembered that the
      rotation has begun.
@@ -18,7 +19,7 @@
 
 - Step ``announced``: the services know: an old key that signs is removed, with its request; then what was remembered
   goes. The new key must be in its place, and whole. Only what this host noted as replaced (rotation_notes.py) is
-  removed, and what it is declared to be destroys no key: the key itself must say that it signs, and nothing
+  removed, and what it is declared to be destroys no key: it must be known to sign, and nothing
   (rotation_evidence.py) may show that it could have encrypted. The certificate of an old key stays in any case.
 
 After a kill in 3 the key is the successor already: the next run sees that by what is remembered, and goes on. As long
@@ -40,6 +41,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
     OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
     KEY_FILE_LIMIT,
     choose_next_protection,
@@ -76,6 +79,13 @@ class _Key:
     next: KeyFacts | None
     begun: names.Begun | None
     problem: str | None
+
+    @property
+    def next_path(self) -> str:
+        return names.next_of(names.aside(self.item, "key"))
+
+    def locate_old(self, key_id: str, option: str = "key") -> str:
+        return names.old_of(names.aside(self.item, option), key_id)
 
     @property
     def switched(self) -> bool:
@@ -137,24 +147,28 @@ def _look(item: dict, state_dir: str) -> _Key:
     path, passphrase = reference.parse_path(item["key"]).path, item["passphrase"]
     if os.path.islink(path):
         raise FileError(f"{path}: it is a symbolic link, and only a file is replaced by its successor; name the file")
-    coming = read_facts(names.next_of(path), passphrase)
+    now, coming = (read_facts(each, passphrase) for each in (path, names.next_of(names.aside(item, "key"))))
+    if now and now.container == "pkcs12" and (not key_bundles.is_wanted(item) or _may_encrypt(now, item)):
+        raise OptionError(
+            f"{path}: a key in a keystore is rotated if its usage signs or authenticates, and certificate is this path"
+        )
     problem = rotation_certificates.find_problem(item) if coming else None
-    return _Key(item, path, read_facts(path, passphrase), coming, names.read_begun(state_dir, path), problem)
+    return _Key(item, path, now, coming, names.read_begun(state_dir, path), problem)
 
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
-    current = rotation_certificates.read_certificate(key.item["certificate"]) if key.item["certificate"] else None
-    if current and (key.now is None or current["key_id"] != key.now.key_id):
-        current = None
+    if key.item["rotation_dir"] and os.path.lexists(stray := names.next_of(key.path)):
+        warnings.append(f"{stray}: this successor is outside rotation_dir, and is ignored; remove it with private_key")
     receipt = _receipts.read_receipt(state_dir, key.next.key_id) if key.next else None
     return {
         "archived": predecessors.read_sealed_key(key.now, state_dir),
-        **{"key": key.item["key"], "next": names.next_of(key.path), "state": key.state, "problem": key.problem},
+        **{"key": key.item["key"], "next": key.next_path, "state": key.state, "problem": key.problem},
         "key_id": key.now.key_id if key.now else None,
         "algorithm": key.now.algorithm if key.now else None,
         "usage": _find_usage(key.now, key.item) if key.now else key.item["usage"],
         "modified": names.read_modified(key.path) if key.now else None,
-        **{name: current[name] if current else None for name in ("not_before", "not_after")},
+        **rotation_certificates.describe_current(key.item, key.now.key_id if key.now else None, state_dir),
+        "foreign": key.now is not None and key.now.bound_usage is None,
         "begun": key.begun is not None,
         "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
         "next_key_id": key.next.key_id if key.next else None,
@@ -183,14 +197,16 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
     if key.now is None:
         raise KeyExists(f"{key.path}: there is no key to replace, but a successor; make one with private_key")
     if key.now.key_id == key.next.key_id:
-        raise KeyExists(f"{names.next_of(key.path)}: is the key itself and no successor; remove it and run again")
-    load_sound(names.next_of(key.path), key.item["passphrase"])
+        raise KeyExists(f"{key.next_path}: is the key itself and no successor; remove it and run again")
+    load_sound(key.next_path, key.item["passphrase"])
     _files.needs_attributes(*_choose_attributes(key))
+    if not key_bundles.is_wanted(key.item) and certificate_files.read_own(key.path, key.now.key_id, None):
+        raise OptionError(f"{key.path}: it also holds the certificate, which would be lost; give it as certificate")
     if _may_encrypt(key.next, key.item) and key.item["archive"]:
         receipt = _receipts.read_receipt(state_dir, key.next.key_id)
         if receipt is None or confirmed.get(key.next.key_id) != receipt.sealed_key:
             raise NotArchivedRefused(
-                f"{names.next_of(key.path)}: the new key {key.next.key_id[:16]}... does not take its place before its "
+                f"{key.next_path}: the new key {key.next.key_id[:16]}... does not take its place before its "
                 "archive is confirmed; archive it with key_archive, or say archive: false"
             )
 
@@ -202,15 +218,16 @@ def _switch(key: _Key, state_dir: str) -> dict:
             return _make_row_of_switch(key, key.state, False)
         begun = names.Begun(key.path, key.next.key_id, key.now.key_id)
         rotation_certificates.convert_next(key.item)
-        _protect(key)
-        rotation_notes.add(state_dir, key.path, key.now.key_id)  # 1
+        if key_bundles.is_wanted(key.item):
+            rotation_certificates.bundle_next(key.item, key.now.key_id)  # 0
+        _protect(key)  # 1
+        rotation_notes.add(state_dir, key.path, key.now.key_id, {old[-16:] for old, dummy in names.list_olds(key.item)})
         names.write_begun(state_dir, begun)
-        for path in _list_existing_files(key.path, key.item):  # 2
-            names.keep(path, names.old_of(path, key.now.key_id))
-        names.move(names.next_of(key.path), key.path)  # 3
-    for path in (key.item["certificate"], key.item["request"]):
-        if path and os.path.lexists(names.next_of(path)) and not successor_of_successor:
-            names.move(names.next_of(path), path)
+        names.keep(key.path, key.locate_old(key.now.key_id))  # 2
+        names.keep_public(key.item, key.now.key_id)
+        names.move(key.next_path, key.path)  # 3
+    if not successor_of_successor:
+        names.move_public(key.item)
     return _make_row_of_switch(key, "switched", True, begun)
 
 
@@ -221,7 +238,7 @@ def _choose_attributes(key: _Key) -> tuple[_files.ExistingFile, int, str | None,
         OptionError: the item's mode does not fit a key file.
         FileError: a file cannot be read, or is gone.
     """
-    old, coming = (_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, names.next_of(key.path)))
+    old, coming = (_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
     if old is None or coming is None:
         raise FileError(f"{key.path}: another process has taken the key or its successor away; run again")
     mode = read_mode(key.item["mode"]) if key.item["mode"] else None
@@ -234,14 +251,8 @@ def _protect(key: _Key) -> None:
     attributes = _choose_attributes(key)
     if _files.needs_attributes(*attributes) or names.is_ours(attributes[0]):
         _files.set_attributes(*attributes, like=key.path)
-    for path in _list_existing_files(key.path, key.item)[1:]:
-        names.protect_next(path)
-
-
-def _list_existing_files(path: str, item: dict) -> list[str]:
-    """The key, and its certificate and request where there are any."""
-    beside = [public for public in (item["certificate"], item["request"]) if public and os.path.lexists(public)]
-    return [path, *beside]
+    for option in names.list_public(key.item):
+        names.protect_next(key.item[option], names.next_of(names.aside(key.item, option)))
 
 
 def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:
@@ -250,7 +261,7 @@ def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun
         "certificate": key.item["certificate"],
         "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
         "old_key_id": begun.old_key_id if begun else None,
-        "old": names.old_of(key.path, begun.old_key_id) if begun else None,
+        "old": key.locate_old(begun.old_key_id) if begun else None,
     }
 
 
@@ -263,13 +274,13 @@ def _require_whole(key: _Key) -> None:
 def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> dict:
     if key.begun is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
-    old = names.old_of(key.path, key.begun.old_key_id)
+    old = key.locate_old(key.begun.old_key_id)
     facts = read_facts(old, key.item["passphrase"])
     reason = _find_reason_to_keep(key, facts, old, state_dir, recorded)
     if reason is None:
         # Its certificate stays: it is public, and verifies what the key has signed.
-        for path in filter(None, (key.item["request"], key.path)):
-            _files.remove(names.old_of(path, key.begun.old_key_id))
+        for option in filter(key.item.get, ("request", "key")):
+            _files.remove(key.locate_old(key.begun.old_key_id, option))
     elif facts is not None and not _may_encrypt(facts, key.item):
         warnings.append(f"{old}: the old key stays, although it was to sign: {reason}")
     names.forget(state_dir, key.path)

@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Iterator[dict]:
     """One per predecessor; ``replaced`` is None, and a warning says so, where no rotation on this host noted it."""
     noted = rotation_notes.read(state_dir, path)
-    for old in names.olds_of(path):
+    for old, stem in names.list_olds(item):
         facts = _read_facts(old, item["passphrase"])
-        if facts is None or old != names.old_of(path, facts.key_id):
+        if facts is None or old != names.old_of(stem, facts.key_id):
             warnings.append(f"{old}: it is named like an old key of {path}, and {_describe(facts)}; it is left alone")
             continue
         if facts.key_id not in noted:

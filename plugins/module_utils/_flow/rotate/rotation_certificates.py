@@ -14,8 +14,14 @@ import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import (
+    certificate_files,
+    installed_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.certificate_files import CertificateFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import path_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files as names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 
@@ -25,11 +31,16 @@ _PLAIN = re.compile(
 )
 
 
+def locate_next(item: dict) -> str:
+    """Where the successor's certificate is expected."""
+    return names.next_of(names.aside(item, "certificate"))
+
+
 def find_problem(item: dict) -> str | None:
     """Why the successor must wait for a certificate, or None. In the step ``switch`` the item has a ``verdict``."""
     if not item["certificate"]:
         return None
-    path = names.next_of(item["certificate"])
+    path = locate_next(item)
     found = certificate_files.read(path)
     if found is None:
         return f"{path}: there is no certificate"
@@ -40,11 +51,11 @@ def find_problem(item: dict) -> str | None:
 
 def describe_next(item: dict) -> dict[str, str]:
     """The successor's certificate and CSR, for the controller."""
-    path = names.next_of(item["certificate"])
+    path = locate_next(item)
     found = certificate_files.read(path)
     if found is None:
         return {"certificate": "", "digest": "", "request": "", "problem": f"{path}: there is no certificate"}
-    request = certificate_files.read(names.next_of(item["request"])) if item["request"] else None
+    request = certificate_files.read(names.next_of(names.aside(item, "request"))) if item["request"] else None
     problem = found.problem
     if not problem and not _is_plain(found) and pem.names_private_key(found.file.content):
         problem = f"{path}: not standard PEM, and not converted because it also holds a private key"
@@ -54,17 +65,45 @@ def describe_next(item: dict) -> dict[str, str]:
 
 def convert_next(item: dict) -> None:
     """Rewrite the successor's certificate as PEM. DER is kept if the certificate in use is DER, too."""
-    found = certificate_files.read(names.next_of(item["certificate"])) if item["certificate"] else None
-    if found is None or _is_plain(found) or (_is_der(found) and _is_der(certificate_files.read(item["certificate"]))):
+    found = certificate_files.read(locate_next(item)) if item["certificate"] else None
+    if (
+        found is None
+        or key_bundles.is_wanted(item)
+        or _is_plain(found)
+        or (_is_der(found) and _is_der(certificate_files.read(item["certificate"])))
+    ):
         return
     protection = _files.choose_next_protection(found.file, None, None, None)
-    _files.replace(_files.NewFile(names.next_of(item["certificate"]), found.text.encode(), **protection))
+    _files.replace(_files.NewFile(locate_next(item), found.text.encode(), **protection))
 
 
-def read_certificate(path: str) -> dict | None:
-    """The facts of the first certificate in a file, or None."""
-    found = certificate_files.read(path)
-    return describe.describe_certificate(found.certificates[0]) if found and found.certificates else None
+def describe_current(item: dict, key_id: str | None, state_dir: str) -> dict[str, str | None]:
+    """``not_before``, ``not_after`` and ``issuer_id`` of the certificate in use; None where they are not known."""
+    found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
+    if found is None or not found.certificates or found.certificates[0].key_id != key_id:
+        return dict.fromkeys(("not_before", "not_after", "issuer_id"))
+    shown, note = (
+        describe.describe_certificate(found.certificates[0]),
+        installed_certificates.read_note(state_dir, found),
+    )
+    return {"not_before": shown["not_before"], "not_after": shown["not_after"], "issuer_id": note and note.issuer_id}
+
+
+def bundle_next(item: dict, old_key_id: str) -> None:
+    """Rewrite the successor as a file like the one in use, with its certificate; keep the old certificate as PEM."""
+    path, passphrase = names.next_of(names.aside(item, "key")), item["passphrase"]
+    old, new = certificate_files.read(item["key"], passphrase), certificate_files.read(locate_next(item))
+    key = _files.read_existing(path)
+    if old is None or new is None or key is None:
+        raise FileError(f"{item['key']}: another process has removed a file of its rotation; run again")
+    with path_in_errors(item["key"]):
+        content = key_bundles.compose(
+            old.file.content, key.content, [each.der for each in new.certificates], passphrase
+        )
+    if old.certificates:
+        kept = names.old_of(names.aside(item, "certificate"), old_key_id)
+        _files.replace(_files.NewFile(kept, old.text.encode(), 0o644))
+    _files.replace_all([_files.NewFile(path, content)], [key])
 
 
 def _is_plain(found: CertificateFile) -> bool:

@@ -6,7 +6,8 @@
 
 The other way round than _usage/eligibility.py: there everything that could let a key sign keeps it from the archive;
 here everything that could have let others encrypt to it keeps it from being destroyed. A declared usage is believed
-only where it keeps the key. Certificates are trusted for nothing, and need not be: they can only keep a key, too.
+only where it keeps the key. Certificates keep a key, too, with one exception: another program's key, which carries no
+usage, may go if it is declared to authenticate and its own certificate is for TLS alone.
 """
 
 from __future__ import annotations
@@ -40,23 +41,31 @@ def may_have_encrypted(facts: KeyFacts, path: str, item: dict, state_dir: str) -
     """
     if can_only_sign(facts.algorithm):
         return None
-    if facts.bound_usage not in usages.SIGNING:
-        return "the key itself does not say that it signs, so it may have encrypted"
+    unknown = "neither the key nor a certificate for TLS says that it signs, so it may have encrypted"
+    is_foreign = facts.bound_usage is None and item["usage"] == "authentication"
+    if facts.bound_usage not in usages.SIGNING and not is_foreign:
+        return unknown
     if item["usage"] in usages.NONSIGNING:
         return f"the task says that its usage is {item['usage']}"
     try:
         named = evidences.read_named(list(_list_beside(facts, item)))
     except (FileError, FormatError) as error:
         return f"its certificate or request cannot be looked at, which may let it encrypt ({error})"
-    subject = evidences.Subject(facts, path, named=named)
-    return next(_find_reasons(evidences.gather([subject], state_dir).evidence[0]), None)
+    own = [each for each in named if (each.kind, each.key_id) == (certificate_parts.CERTIFICATE, facts.key_id)]
+    if is_foreign and not any(usages.is_for_tls(each.key_usage, each.extended_key_usage) for each in own):
+        return unknown
+    subjects = [evidences.Subject(facts, each, named=named) for each in (path, item["key"])]
+    gathered = evidences.gather(subjects, state_dir).evidence
+    return next((reason for evidence in gathered for reason in _find_reasons(evidence)), None)
 
 
 def _list_beside(facts: KeyFacts, item: dict) -> Iterator[str]:
     """Its own certificate and request, where there are any."""
-    for path in (item["certificate"], item["request"]):
-        if path and os.path.lexists(names.old_of(path, facts.key_id)):
-            yield names.old_of(path, facts.key_id)
+    for each in (item, {**item, "rotation_dir": None}) if item["rotation_dir"] else (item,):
+        paths = (
+            names.old_of(names.aside(each, name), facts.key_id) for name in ("certificate", "request") if item[name]
+        )
+        yield from filter(os.path.lexists, paths)
 
 
 def _find_reasons(evidence: Evidence) -> Iterator[str]:
@@ -72,6 +81,8 @@ def _lets_encrypt(certificate: CertificateFacts) -> bool:
 
     Of one without a key usage an extended one tells: a server's or client's is not for anybody's stored data.
     """
+    if usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
+        return False
     if certificate.key_usage is not None:
         return any(bit in usages.NONSIGNING_BITS for bit in certificate.key_usage)
     # A request says what was asked for, and what a CA made of that its certificate says.

@@ -6,11 +6,12 @@
 
 - ``mail.key`` is the key that is in use, ``mail.key.next`` its successor, ``mail.key.<16 hex digits>`` a predecessor,
   named by the first digits of its key ID. The certificate and the request of each have the same ending.
+- With ``rotation_dir``, all but the files in use are in that directory (``aside``).
+- Where key and certificate share a file, the successor and its certificate (``.crt.next``) are two until the switch.
 - ``<state folder>/rotations/<32 hex digits>.json`` says that the successor has taken its place and that the services
   have not been told yet. It is written before the first file changes its name, and goes last.
 
-Names are all that changes: no content of a private key is read to be written again, and at every moment each key has a
-name. Each step can be done twice.
+At every moment each key has a name. Each step can be done twice.
 """
 
 from __future__ import annotations
@@ -19,10 +20,18 @@ import datetime
 import hashlib
 import os
 import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FormatError,
+    OptionError,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 
@@ -50,11 +59,51 @@ def old_of(path: str, key_id: str) -> str:
     return f"{path}.{key_id[:16]}"
 
 
-def olds_of(path: str) -> list[str]:
-    """Files with the names of predecessors; predecessors.py says which of them are."""
+def aside(item: Mapping, option: str) -> str:
+    """What ``next_of`` and ``old_of`` extend for the ``key``, ``certificate`` or ``request`` of an item."""
+    path = os.path.normpath(item[option])
+    if option == "certificate" and key_bundles.is_wanted(item):
+        path += ".crt"
+    if not item.get("rotation_dir"):
+        return path
+    parent, name = os.path.split(path)
+    return os.path.join(os.path.normpath(item["rotation_dir"]), f"{os.path.basename(parent)}_{name}")
+
+
+def list_public(item: Mapping) -> list[str]:
+    """Which of ``certificate`` and ``request`` are files of their own."""
+    options = ("request",) if key_bundles.is_wanted(item) else ("certificate", "request")
+    return [option for option in options if item[option]]
+
+
+def check_directories(items: Sequence[Mapping]) -> None:
+    """Raise OptionError unless each file has a name of its own in its ``rotation_dir``, and can be renamed there."""
+    taken: dict[str, str] = {}
+    for item in (item for item in items if item["rotation_dir"]):
+        directory = os.path.normpath(item["rotation_dir"])
+        existing = directory if os.path.lexists(directory) else os.path.dirname(directory)
+        if not os.path.isabs(directory) or not os.path.isdir(existing):
+            raise OptionError(f"rotation_dir: {directory} is not the absolute path of a directory whose parent exists")
+        for option in (*list_public(item), *(["key"] if os.path.isabs(item["key"]) else [])):
+            path = item[option]
+            if taken.setdefault(aside(item, option), path) != path:
+                raise OptionError(f"rotation_dir: {path} and {taken[aside(item, option)]} need different directories")
+            if os.path.lexists(path) and os.stat(os.path.dirname(path)).st_dev != os.stat(existing).st_dev:
+                raise OptionError(f"rotation_dir: {directory} is on another file system than {path}; choose the same")
+
+
+def list_olds(item: Mapping) -> list[tuple[str, str]]:
+    """Files with the names of predecessors, each with the path that it extends; predecessors.py says which are."""
+    paths = dict.fromkeys((os.path.normpath(item["key"]), aside(item, "key")))
+    return [(old, path) for path in paths for old in _list_olds(path)]
+
+
+def _list_olds(path: str) -> list[str]:
     folder, name = os.path.split(path)
     try:
         names = os.listdir(folder)
+    except FileNotFoundError:
+        return []
     except OSError as error:
         raise _folders.explain_error(error, folder) from error
     begin = f"{name}."
@@ -102,22 +151,52 @@ def forget(state_dir: str, path: str) -> None:
     _files.remove(_find_place(state_dir, path))
 
 
+@contextmanager
+def _open_both(path: str, name: str) -> Iterator[tuple[int, int]]:
+    """The directories of a file and of its new name, which are on disk afterwards."""
+    _folders.make_missing(os.path.dirname(name))
+    with (
+        _folders.opened(os.path.dirname(path), to_write=True) as source,
+        _folders.opened(os.path.dirname(name), to_write=True) as target,
+    ):
+        try:
+            yield source, target
+            os.fsync(target)
+            if os.path.dirname(path) != os.path.dirname(name):
+                os.fsync(source)
+        except OSError as error:
+            raise _folders.explain_error(error, path) from error
+
+
 def keep(path: str, name: str) -> None:
     """Give the file a second name, durably; a file that has the name already must be the same one.
 
     Raises:
         FileError: another file has the name.
     """
-    with _folders.opened(os.path.dirname(path), to_write=True) as folder:
-        source, target = os.path.basename(path), os.path.basename(name)
+    first, second = os.path.basename(path), os.path.basename(name)
+    with _open_both(path, name) as (source, target):
         try:
-            os.link(source, target, src_dir_fd=folder, dst_dir_fd=folder, follow_symlinks=False)
-            os.fsync(folder)
+            os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
         except FileExistsError as error:
-            if not os.path.samestat(_read_status(source, folder), _read_status(target, folder)):
+            if not os.path.samestat(_read_status(first, source), _read_status(second, target)):
                 raise FileError(f"{name}: another file has this name, which is for {path}; move it away") from error
-        except OSError as error:
-            raise _folders.explain_error(error, path) from error
+
+
+def keep_public(item: Mapping, old_key_id: str) -> None:
+    """Give certificate and request the second names under which they stay."""
+    for option in list_public(item):
+        if os.path.lexists(item[option]):
+            keep(item[option], old_of(aside(item, option), old_key_id))
+
+
+def move_public(item: Mapping) -> None:
+    """Give the successor's certificate and request their names, unless they have them."""
+    for option in list_public(item):
+        if os.path.lexists(next_of(aside(item, option))):
+            move(next_of(aside(item, option)), item[option])
+    if key_bundles.is_wanted(item):
+        _files.remove(next_of(aside(item, "certificate")))
 
 
 def is_ours(file: _files.ExistingFile) -> bool:
@@ -125,26 +204,22 @@ def is_ours(file: _files.ExistingFile) -> bool:
     return file.links == 1 and os.geteuid() in (0, file.uid)
 
 
-def protect_next(path: str) -> None:
+def protect_next(path: str, next_path: str) -> None:
     """Give the successor of a certificate or request the old file's mode, owner, group and extended attributes.
 
     A symbolic link has none of its own. A file of another user stays as that user has put it there: it is public.
     """
-    if os.path.islink(path) or os.path.islink(next_of(path)):
+    if os.path.islink(path) or os.path.islink(next_path):
         return
-    old, coming = _files.read_existing(path), _files.read_existing(next_of(path))
+    old, coming = _files.read_existing(path), _files.read_existing(next_path)
     if old is not None and coming is not None and is_ours(coming):
         _files.set_attributes(coming, **_files.choose_next_protection(old, None, None, None), like=path)
 
 
 def move(path: str, name: str) -> None:
     """Give the file its name, durably and at once, whatever had it."""
-    with _folders.opened(os.path.dirname(path), to_write=True) as folder:
-        try:
-            os.rename(os.path.basename(path), os.path.basename(name), src_dir_fd=folder, dst_dir_fd=folder)
-            os.fsync(folder)
-        except OSError as error:
-            raise _folders.explain_error(error, path) from error
+    with _open_both(path, name) as (source, target):
+        os.rename(os.path.basename(path), os.path.basename(name), src_dir_fd=source, dst_dir_fd=target)
 
 
 def _read_status(name: str, folder: int) -> os.stat_result:

@@ -52,17 +52,15 @@ def read(state_dir: str, path: str) -> dict[str, str]:
         ) from error
 
 
-def add(state_dir: str, path: str, key_id: str, on_token: Collection[str] | None = None) -> None:
+def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> None:
     """Note, durably, that the key at this path is replaced now; notes of keys that are gone go.
 
     Args:
         path: or the reference of a key on a token.
-        on_token: the predecessors that the token has; None for a path.
+        present: the key IDs of the predecessors that still exist, or their first 16 digits.
     """
     kept = {
-        old_id: since
-        for old_id, since in read(state_dir, path).items()
-        if (os.path.lexists(names.old_of(path, old_id)) if on_token is None else old_id in on_token)
+        old_id: since for old_id, since in read(state_dir, path).items() if old_id in present or old_id[:16] in present
     }
     kept[key_id] = times.write_time(times.now())
     replaced = [{"key_id": old_id, "since": since} for old_id, since in sorted(kept.items())]

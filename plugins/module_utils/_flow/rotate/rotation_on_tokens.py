@@ -17,7 +17,6 @@ certificate and the request are files, with the same endings.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
@@ -175,10 +174,6 @@ def _may_encrypt(key: TokenObject) -> bool:
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     now = token_facts.facts_of(key.now) if key.now else None
     coming = token_facts.facts_of(key.coming) if key.coming else None
-    certificate = key.item["certificate"]
-    current = rotation_certificates.read_certificate(certificate) if certificate else None
-    if current and (now is None or current["key_id"] != now.key_id):
-        current = None
     receipt = _receipts.read_receipt(state_dir, coming.key_id) if coming else None
     noted = rotation_notes.read(state_dir, key.text)
     bound = now.bound_usage if now and now.bound_usage in NONSIGNING else None
@@ -188,7 +183,8 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
         **{"key_id": now.key_id if now else None, "algorithm": now.algorithm if now else None},
         "usage": bound or key.item["usage"],
         "modified": max(noted.values(), default=_UNKNOWN) if now else None,
-        **{name: current[name] if current else None for name in ("not_before", "not_after")},
+        **rotation_certificates.describe_current(key.item, now.key_id if now else None, state_dir),
+        "foreign": False,
         "begun": key.begun is not None,
         "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
         "next_key_id": coming.key_id if coming else None,
@@ -237,16 +233,14 @@ def _switch(key: _Key, state_dir: str) -> dict:
         rotation_certificates.convert_next(key.item)
         rotation_notes.add(state_dir, key.text, begun.old_key_id, {str(old.key_id) for old in key.olds})
         names.write_begun(state_dir, begun)
-        for path in _list_files(key.item):
-            names.keep(path, names.old_of(path, begun.old_key_id))
+        names.keep_public(key.item, begun.old_key_id)
     if begun is None or key.token is None:
         raise AssertionError("a key that is switched has begun, on a token")
     with named(key.text):
         _give_label(key, key.token, begun.key_id, names.next_of(key.label), key.label)
         _give_label(key, key.token, begun.old_key_id, key.label, names.old_of(key.label, begun.old_key_id))
-    for path in (key.item["certificate"], key.item["request"]):
-        if path and os.path.lexists(names.next_of(path)) and (key.coming is None or not key.switched):
-            names.move(names.next_of(path), path)
+    if key.coming is None or not key.switched:
+        names.move_public(key.item)
     return _make_row_of_switch(key, "switched", True, begun)
 
 
@@ -281,10 +275,6 @@ def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
 def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
     halves = {half.kind: half for half in token.objects if (half.label, half.key_id) == (label, key_id)}
     return Pair(halves["private_key"], halves.get("public_key")) if "private_key" in halves else None
-
-
-def _list_files(item: dict) -> list[str]:
-    return [path for path in (item["certificate"], item["request"]) if path and os.path.lexists(path)]
 
 
 def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:

@@ -18,12 +18,14 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_certificates, rotation_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files as names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 
 def run_step(step: Callable[[HostTask, str], FlowResult], task: HostTask) -> FlowResult:
     """Run a step with its relay. After a switch, the receipts get the new locations of their keys."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    names.check_directories(task.params["keys"])
     if task.step != "switch":
         done = step(task, state_dir)
         return replace(done, relay=_describe(task, done.results, state_dir)) if task.step == "look" else done

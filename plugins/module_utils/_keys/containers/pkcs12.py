@@ -58,6 +58,7 @@ class Contents:
         algorithms: DER AlgorithmIdentifier of everything that is encrypted, closed parts too.
         names: DER SET of the attributes of every key whose bag is open, whether the key itself is or not.
         closed_rows: bytes in each encrypted row of anything that stayed closed; 0 where it does not show.
+        other_bags: how many bags hold something else, such as a secret key or a CRL.
     """
 
     keys: tuple[bytes, ...] = field(default=(), repr=False)
@@ -68,6 +69,7 @@ class Contents:
     algorithms: tuple[bytes, ...] = ()
     names: tuple[bytes, ...] = ()
     closed_rows: tuple[int, ...] = ()
+    other_bags: int = 0
 
 
 def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] = lambda: True) -> Contents:
@@ -99,6 +101,7 @@ def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] =
         tuple(reader.algorithms),
         tuple(reader.names),
         tuple(reader.closed_rows),
+        reader.other_bags,
     )
 
 
@@ -131,7 +134,7 @@ class _Reader:
         self.algorithms: list[bytes] = []
         self.names: list[bytes] = []
         self.closed_rows: list[int] = []
-        self.closed = 0
+        self.closed = self.other_bags = 0
 
     def read_part(self, part: der.Element) -> None:
         """One ContentInfo of the AuthenticatedSafe."""
@@ -168,6 +171,8 @@ class _Reader:
                     self.certificate_attributes.append(attributes)
             elif kind == _NESTED:
                 self._read_bags(value.whole, depth + 1)
+            else:
+                self.other_bags += 1
 
     def _open(self, encrypted: bytes) -> bytes | None:
         """The content of an EncryptedPrivateKeyInfo; None, and counted, when it stays closed."""

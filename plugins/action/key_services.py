@@ -1,0 +1,16 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_services."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+
+
+class ActionModule(LifecycleAction):
+    """Everything happens on the host."""
+
+    argument_spec = ARGUMENT_SPEC

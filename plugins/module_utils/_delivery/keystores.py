@@ -1,0 +1,121 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A PKCS#12 keystore in which one key lives, as Java services read it.
+
+Rewriting one keeps the key's alias, the trusted certificates and the generation of its ciphers. A keystore with
+anything that would be lost, such as a second key or a secret, is refused.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_open, pkcs12_write
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyUnreadable,
+    OptionError,
+    WrongPassphrase,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    note_missing_library(error)
+
+#: The attribute with which Java marks a trustedCertEntry.
+_TRUSTED = "2.16.840.1.113894.746875.1.1"
+
+_Other = tuple[bytes, dict[str, bytes]]
+
+
+@dataclass(frozen=True)
+class Keystore:
+    """The contents of a keystore.
+
+    Attributes:
+        alias: of the key; Java calls the first key without one ``1``.
+        certificates: DER of the key's certificate, then of its chain.
+        others: all other certificates, with their attributes.
+        profile: of export_profiles.py. ``windows`` has the ciphers and iterations of keytool since Java 11.0.12.
+    """
+
+    key: PrivateKey = field(repr=False)
+    alias: str = "1"
+    certificates: tuple[bytes, ...] = ()
+    others: tuple[_Other, ...] = ()
+    profile: str = "windows"
+
+
+@functools.lru_cache(maxsize=8)
+def read(content: bytes, passphrase: str | None) -> Keystore:
+    """Decrypt a keystore.
+
+    Raises:
+        WrongPassphrase: its password is missing or wrong.
+        KeyUnreadable: it is damaged, or could not be rewritten whole.
+    """
+    if not passphrase:
+        raise WrongPassphrase("it is a PKCS#12 keystore; give its password as passphrase")
+    whole = pkcs12_open.read_whole(content, passphrase)
+    contents = whole.contents
+    if len(contents.keys) != 1 or contents.other_bags or pkcs12.read(content).other_bags:
+        raise KeyUnreadable(
+            "a keystore is supported if it holds one private key and otherwise only certificates; copy the key's "
+            "entry to a keystore of its own with keytool -importkeystore -srcalias"
+        )
+    key = key_file.load(contents.keys[0])
+    certificates, others = _split(key, list(zip(contents.certificates, contents.certificate_attributes)))
+    if whole.is_key_rewritten or (others and any(scheme.text.startswith("rc") for scheme in whole.schemes)):
+        raise KeyUnreadable("its RC2 or RC4 encryption hides its entries; rewrite it with keytool -importkeystore")
+    alias = pkcs12_open.read_friendly_name(contents.key_attributes[0]) or "1"
+    is_strong = any(scheme.iterations >= PROFILES["modern"].iterations for scheme in whole.schemes)
+    profile = "legacy" if whole.mac and whole.mac.hash == "sha1" else "modern" if is_strong else "windows"
+    return Keystore(replace(key, facts=replace(key.facts, container="pkcs12")), alias, certificates, others, profile)
+
+
+def _split(key: PrivateKey, bags: list[_Other]) -> tuple[tuple[bytes, ...], tuple[_Other, ...]]:
+    """The key's certificate with its chain, and the rest."""
+    untrusted = [bag for bag in bags if _TRUSTED not in bag[1]]
+    found = [bag for bag in untrusted if certificate_reading.read_tolerantly(bag[0], "").key_id == key.facts.key_id]
+    chain: list[bytes] = []
+    while found:
+        for rest in (bags, untrusted):
+            rest.remove(found[0])
+        chain.append(found[0][0])
+        subject, issuer = _read_names(chain[-1])
+        found = [bag for bag in untrusted if subject != issuer and _read_names(bag[0])[0] == issuer]
+    return tuple(chain), tuple(bags)
+
+
+def _read_names(der: bytes) -> tuple[x509.Name, x509.Name]:
+    try:
+        certificate = x509.load_der_x509_certificate(der)
+        return certificate.subject, certificate.issuer
+    except ValueError as error:
+        raise KeyUnreadable("a certificate in the keystore is damaged") from error
+
+
+def check_password(passphrase: str | None) -> str:
+    """Raise OptionError unless Java would accept it for a keystore."""
+    if not passphrase or not (passphrase.isascii() and passphrase.isprintable()):
+        raise OptionError("passphrase: a PKCS#12 keystore requires a password of printable ASCII characters")
+    return passphrase
+
+
+def write(store: Keystore, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
+    """The keystore with these certificates for its key, the key's own first."""
+    profile = PROFILES[store.profile]
+    entry = pkcs12_write.Entry(store.key, certificates[0] if certificates else None, store.alias)
+    mac = Mac("hmac", profile.mac_hash, profile.iterations)
+    return pkcs12_write.write([entry], certificates[1:], check_password(passphrase), profile, mac, store.others)

@@ -1,0 +1,82 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Files in which a key lives together with its certificate: a combined PEM file, or a PKCS#12 keystore.
+
+An item asks for one by naming the key's own path as ``certificate``. The content of an existing file decides which kind
+it is, and the name of a new one. The functions that read take any key file.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+
+#: SEQUENCE with the version 3, which no other file with a key has.
+_PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
+
+
+def is_wanted(item: Mapping) -> bool:
+    """Whether an item keeps its certificate in the key's own file."""
+    key, certificate = item.get("key"), item.get("certificate")
+    return bool(key and certificate) and os.path.normpath(str(key)) == os.path.normpath(str(certificate))
+
+
+def is_keystore(content: bytes) -> bool:
+    """Whether it is PKCS#12."""
+    return _PKCS12.match(content) is not None
+
+
+def import_keystores() -> Any:
+    """The module _delivery/keystores.py, which most hosts do not need."""
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import keystores
+
+    return keystores
+
+
+def read_facts(content: bytes, passphrase: str | None) -> KeyFacts:
+    """The public facts of the file's key; raises KeyUnreadable or WrongPassphrase."""
+    return load(content, passphrase).facts if is_keystore(content) else key_file.facts_of(content, passphrase)
+
+
+def load(content: bytes, passphrase: str | None) -> PrivateKey:
+    """The file's key, not fully checked; raises as ``read_facts``."""
+    if is_keystore(content):
+        return import_keystores().read(content, passphrase).key
+    return key_file.load(content, passphrase)
+
+
+def compose(template: bytes, key: bytes, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
+    """A file like ``template`` with the key of the file ``key``, and these DER certificates.
+
+    Whatever else the template holds stays: DH parameters, trusted certificates, the alias, the order of PEM blocks.
+
+    Raises:
+        KeyUnreadable, WrongPassphrase, OptionError, FormatError: one of the files cannot be read or rewritten.
+    """
+    if is_keystore(template):
+        keystores = import_keystores()
+        store = replace(keystores.read(template, passphrase), key=load(key, passphrase))
+        return keystores.write(store, certificates, passphrase)
+    if not pem.looks_like_pem(template):
+        raise KeyUnreadable("a key in DER cannot share its file with a certificate; give certificate another path")
+    new = {
+        "key": pem.read_private_key_block(key).text,
+        "certificates": b"".join(pem.write("CERTIFICATE", certificate) for certificate in certificates),
+    }
+    blocks = []
+    for piece in pem.split(template):
+        if piece.label.endswith("PRIVATE KEY") or piece.label in pem.CERTIFICATE:
+            blocks.append(new.pop("certificates" if piece.label in pem.CERTIFICATE else "key", b""))
+        elif piece.label != "EC PARAMETERS" or key == template:  # these belong to the old key
+            blocks.append(pem.write(piece.label, piece.content, piece.headers))
+    return b"".join([*new.values(), *blocks])

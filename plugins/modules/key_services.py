@@ -1,0 +1,141 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep copies of certificates current, and report which services must load their keys again."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: key_services
+short_description: Keep copies of certificates current, and report which services must load their keys again
+version_added: 0.1.0
+description:
+  - A key is pending from the moment when it or its certificate changes, by whatever means, until a task names its
+    version in O(notified). It is never pending while its certificate is missing or belongs to another key.
+  - A key that this module sees for the first time is pending if this collection installed its certificate.
+  - The module reloads nothing. The role P(keyops.lifecycle.services#role) does.
+options:
+  keys:
+    description: The keys.
+    type: list
+    elements: dict
+    required: true
+    suboptions:
+      key:
+        description: Key reference. A key on a token is known only by its certificate.
+        type: str
+        required: true
+      passphrase:
+        description: Passphrase of the key file, or password of the keystore.
+        type: str
+      certificate:
+        description: Absolute path of the certificate, followed by its chain. It may be the key's own file.
+        type: path
+      leaf:
+        description: Absolute path for a copy of the certificate alone.
+        type: path
+      chain:
+        description:
+          - Absolute path for a copy of the chain alone.
+          - If O(keys[].certificate) has none, the chain in this file is kept as long as it names the issuer.
+        type: path
+      fullchain:
+        description: Absolute path for a copy of both.
+        type: path
+      reload:
+        description: Names of the services to reload, for the results.
+        type: list
+        elements: str
+        default: []
+      restart:
+        description: Names of the services to restart, for the results.
+        type: list
+        elements: str
+        default: []
+  changed_keys:
+    description: References of keys that are pending even if the module sees no change.
+    type: list
+    elements: str
+    default: []
+  notified:
+    description: The values of RV(results[].version) that the services have loaded.
+    type: list
+    elements: str
+    default: []
+extends_documentation_fragment:
+  - keyops.lifecycle.options.state_dir
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.key_certificate
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Keep the leaf and the chain in files of their own
+  keyops.lifecycle.key_services:
+    keys:
+      - key: /etc/keyops/web.key
+        certificate: /etc/keyops/web.pem
+        leaf: /etc/apache2/web.crt
+        chain: /etc/apache2/chain.crt
+"""
+
+RETURN = r"""
+results:
+  description: One item per item of O(keys), with its C(key), C(certificate), C(reload) and C(restart).
+  returned: success
+  type: list
+  elements: dict
+  contains:
+    changed:
+      description: Whether a copy was written.
+      type: bool
+      returned: always
+    pending:
+      description: Whether the services must be told.
+      type: bool
+      returned: always
+    version:
+      description: Digest of key ID and certificates. V(null) while services could not load them.
+      type: str
+      returned: always
+    key_id:
+      description: Key ID, or V(null) if there is no key.
+      type: str
+      returned: always
+    old_key_id:
+      description: Key ID of the key that the services know. V(null) for a new key with its first certificate.
+      type: str
+      returned: always
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+  sample: FileError
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+
+ARGUMENT_SPEC = {
+    **_options.STATE_DIR,
+    **_options.SERVED_KEYS,
+    "changed_keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
+    "notified": {"type": "list", "elements": "str", "default": []},
+}
+
+
+def main() -> None:
+    """Run the flow."""
+    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import key_services
+
+    run_module(ARGUMENT_SPEC, key_services.run)
+
+
+if __name__ == "__main__":
+    main()

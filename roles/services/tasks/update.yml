@@ -1,0 +1,16 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# A role that includes this may set __keyops_changed_keys, and __keyops_rotated_keys for those that its handler announces.
+- name: Update the copies of certificates, and find the keys that services have not loaded
+  keyops.lifecycle.key_services:
+    keys: "{{ __keyops_served_keys }}"
+    changed_keys: "{{ __keyops_changed_keys | default([]) + __keyops_rotated_keys | default([]) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: __keyops_services
+  when: __keyops_served_keys | length > 0
+
+- name: Tell the services
+  ansible.builtin.include_tasks: tell.yml
+  when: __keyops_pending | length > 0
