@@ -125,7 +125,9 @@ class Machine:
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
         makes = module in ("private_key", "key_archive", "provisioned_keys")
-        vault = open_vault(params["vault"], check_mode, make=makes) if params["vault"] else None
+        vault = (
+            open_vault(params["vault"], check_mode, makes, module == "key_rotation_info") if params["vault"] else None
+        )
         try:
             actor = "tester@controller"
             inventory = ("/srv/our fleet/inventory.yml",)

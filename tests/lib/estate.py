@@ -1,0 +1,104 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A host with keys and certificates from openssl and keytool, and the roles' steps in one process."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+import story
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from authorities import EC, Made, request, signed_by_openssl
+from story import openssl
+
+from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
+from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
+from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import key_services
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
+
+TLS = ("keyUsage=critical,digitalSignature,keyEncipherment", "extendedKeyUsage=serverAuth")
+PASSWORD = "keystore password"
+
+
+def keytool(*arguments: object) -> str:
+    command = ["keytool", "-J-Duser.language=en", *map(str, arguments), "-storepass", PASSWORD, "-noprompt"]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+
+@dataclass
+class Estate:
+    scene: story.Scene
+    host: story.Machine
+    authority: Made
+
+    @property
+    def issuer(self) -> dict:
+        return {"authority": {"key": str(self.authority.key), "certificate": str(self.authority.certificate)}}
+
+    def plant(self, name: str, *extensions: str, kind: list[str] = EC) -> dict:
+        """Key and certificate as openssl writes them; returns their item."""
+        path = self.host.folder / name
+        csr = request(path.parent, path.name, *extensions, subject="/CN=www", kind=kind)
+        Path(f"{path}.key").chmod(0o600)
+        Path(f"{path}.pem").write_text(signed_by_openssl(self.authority, csr))
+        return self.item(name)
+
+    def item(self, name: str, **more: object) -> dict:
+        path = self.host.folder / name
+        asked = {"path": f"{self.host.folder}/{path.name}.csr", "subject": "CN=www"}
+        return {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": "authentication", "request": asked, **more}
+
+    def provision(self, *items: dict) -> dict:
+        """Returns the result of key_certificate."""
+        self.host.run("private_key", keys=key_options(items, "private_key"))
+        self.archive(items)
+        self.host.run("csr", keys=key_options(items, "csr"))
+        return self.certify(items)
+
+    def archive(self, items: tuple | list) -> None:
+        if keys := key_options(items, "key_archive"):
+            self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
+
+    def certify(self, items: tuple | list) -> dict:
+        wanted = by_issuer(items, self.issuer)[0]["certificates"]
+        rows = self.host.run("key_certificate", check_mode=True, keys=wanted)["results"]
+        chain = openssl("x509", "-in", self.authority.certificate).decode()
+        issued = [{"issued": signed_by_openssl(self.authority, row["request"]) + chain} for row in rows]
+        return self.host.run("key_certificate", keys=[{**one, **other} for one, other in zip(wanted, issued)])
+
+    def plan(self, *items: dict, **order: object) -> list[dict]:
+        keys = key_options(items, "key_rotation", self.issuer)
+        return self.host.run("key_rotation_info", keys=keys, **order)["results"]
+
+    def prepare(self, *items: dict, **order: object) -> None:
+        """The successors of the keys that are due, archived and certified."""
+        keys = key_options(items, "key_rotation", self.issuer)
+        if successors := successor_keys(items, self.plan(*items, **order), keys):
+            self.provision(*successors)
+
+    def switch(self, *items: dict) -> list[str]:
+        """Returns the warnings."""
+        keys = key_options(items, "key_rotation", self.issuer)
+        self.host.run("key_rotation", keys=keys)
+        return self.host.run("key_rotation", keys=keys, state="announced")["warnings"]
+
+    def rotate(self, *items: dict) -> list[str]:
+        self.prepare(*items, key_ids=[row["key_id"] for row in self.plan(*items)])
+        return self.switch(*items)
+
+    def retire(self, *items: dict) -> None:
+        self.host.run("private_key", keys=retired_keys(self.plan(*items, keep="0d"), items))
+
+    def serve(self, *items: dict, check_mode: bool = False, **options: object) -> FlowResult:
+        """key_services."""
+        values = {"keys": key_options(items, "key_services", None, True), "state_dir": str(self.host.folder / "state")}
+        validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate({**values, **options})
+        assert not validated.error_messages
+        return key_services.run(HostTask(validated.validated_parameters, check_mode))
