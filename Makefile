@@ -17,7 +17,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
 with_leak_hunt := static ansible-lint unit-host
 # The longest first.
-side_by_side := integration unit molecule-fleet molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
+side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
 at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment
 step = @printf '\n== %s ==\n'
 
@@ -172,6 +172,11 @@ leak-hunt: setup ## Search everything that a whole story leaves behind for its s
 molecule-hsm: setup ## Run the roles with keys on SoftHSM2 tokens of two SSH hosts (root)
 	$(step) "molecule: hsm (two SSH hosts, SoftHSM2)"
 	@$(run) tests/tools/stage molecule-hsm $(warm) molecule test --scenario-name hsm
+
+.PHONY: molecule-estate
+molecule-estate: setup ## Adopt, audit and rotate the keys of nginx, haproxy and Tomcat on an SSH host (root)
+	$(step) "molecule: estate (one SSH host with nginx, haproxy and Tomcat)"
+	@$(run) tests/tools/stage molecule-estate $(warm) molecule test --scenario-name estate
 
 .PHONY: molecule-data-recovery
 molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host, with 1,000 mails (root)
