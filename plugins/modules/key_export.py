@@ -63,6 +63,12 @@ options:
         type: str
         choices: [hmac, pbmac1]
         default: hmac
+      windows_provider:
+        description:
+          - The provider in which Windows is to store the keys of a PKCS#12 file, such as
+            V(Microsoft Software Key Storage Provider).
+          - Without it, Windows chooses. See the collection's C(docs/windows.md).
+        type: str
       keys:
         description: The keys; several for O(exports[].format=pkcs12) only.
         type: list
@@ -332,6 +338,7 @@ ARGUMENT_SPEC = {
             "format": {"type": "str", "choices": ["pkcs12", "pkcs8", "token"], "default": "pkcs12"},
             "profile": {"type": "str", "choices": ["modern", "windows", "legacy"], "default": "modern"},
             "mac": {"type": "str", "choices": ["hmac", "pbmac1"], "default": "hmac"},
+            "windows_provider": {"type": "str"},
             "keys": {
                 "type": "list",
                 "elements": "dict",

@@ -50,10 +50,20 @@ class Bundle:
     Attributes:
         keys: by key ID, each with its friendly name or an empty text.
         certificates: DER of all of them.
+        hides_type: only cryptography could decrypt its key, which drops the key's exact type and its usage attribute.
     """
 
     keys: dict[str, tuple[str, PrivateKey]] = field(repr=False)
     certificates: tuple[bytes, ...]
+    hides_type: bool = False
+
+    def require_type(self) -> None:
+        """Raise KeyUnreadable if a key that may only sign (RSASSA-PSS, a Windows mark) would look like any other."""
+        if self.hides_type:
+            raise KeyUnreadable(
+                "its private key is encrypted in an outdated way (RC2 or RC4) that hides whether it may only sign; "
+                "install pycryptodomex (role keyops.lifecycle.prepare), or write the file anew with openssl pkcs12"
+            )
 
     def key(self, name: str, path: str) -> PrivateKey:
         """The key that is meant.
@@ -99,18 +109,12 @@ def read(data: bytes, passphrase: str | None) -> Bundle:
         if passphrase:
             raise
         raise WrongPassphrase("the PKCS#12 file is encrypted; give its passphrase") from error
-    if whole.is_key_rewritten:
-        # As file.py has it for RSA: a key that may only sign (RSASSA-PSS, a mark of Windows) would look like any other.
-        raise KeyUnreadable(
-            "its private key is encrypted in an outdated way (RC2 or RC4) that hides whether it may only sign; write "
-            "the file anew with openssl pkcs12"
-        )
     keys: dict[str, tuple[str, PrivateKey]] = {}
     for content, attributes in zip(whole.contents.keys, whole.contents.key_attributes):
         key = key_file.load(content)
         key = replace(key, facts=replace(key.facts, container=CONTAINER))
         keys.setdefault(key.facts.key_id, (pkcs12_open.read_friendly_name(attributes) or "", key))
-    return Bundle(keys, whole.contents.certificates)
+    return Bundle(keys, whole.contents.certificates, whole.is_key_rewritten)
 
 
 def _fits(name: str, key_id: str, friendly_name: str) -> bool:

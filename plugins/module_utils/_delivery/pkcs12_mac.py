@@ -12,6 +12,7 @@ from __future__ import annotations
 import hashlib
 import hmac
 import secrets
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongPassphrase
@@ -89,26 +90,30 @@ def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
     algorithm = information[0].expect(der.SEQUENCE).children()
     kind = der.read_dotted(algorithm[0]) if algorithm else ""
     if kind == _PBMAC1:
-        mac, key = _read_pbmac1(algorithm, password)
+        mac, keys = _read_pbmac1(algorithm, password)
     elif [parameter.whole for parameter in algorithm[1:]] not in ([], [_NULL]):
         raise FormatError("the PKCS#12 file's MAC is malformed")
     else:
-        mac, key = _read_classic(kind, fields, password)
-    if not hmac.compare_digest(hmac.digest(key, content, mac.hash), _encode_octets(information[1])):
+        mac, keys = _read_classic(kind, fields, password)
+    stated = _encode_octets(information[1])
+    if not any(hmac.compare_digest(hmac.digest(key, content, mac.hash), stated) for key in keys):
         raise WrongPassphrase("the password is another one, or the file was altered")
     return mac
 
 
-def _read_classic(kind: str, fields: list[der.Element], password: str) -> tuple[Mac, bytes]:
+def _read_classic(kind: str, fields: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
     if kind not in _HASHES:
         raise FormatError("the PKCS#12 file's MAC is of a kind that is not known here")
     mac = Mac(HMAC, _HASHES[kind], fields[2].integer() if len(fields) == 3 else 1)
     _check_work(mac.iterations)
-    derive = pkcs12_kdf.Derivation(password, _encode_octets(fields[1]), mac.iterations, mac.hash)
-    return mac, derive(pkcs12_kdf.MAC, _encode_size(mac.hash))
+    salt, size = _encode_octets(fields[1]), _encode_size(mac.hash)
+    return mac, (
+        pkcs12_kdf.Derivation(encoded, salt, mac.iterations, mac.hash)(pkcs12_kdf.MAC, size)
+        for encoded in pkcs12_kdf.list_encodings(password)
+    )
 
 
-def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, bytes]:
+def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
     parts = [part.expect(der.SEQUENCE).children() for part in algorithm[1].expect(der.SEQUENCE).children()]
     if len(parts) != 2 or len(parts[0]) != 2 or not parts[1] or der.read_dotted(parts[0][0]) != _PBKDF2:
         raise FormatError("the PKCS#12 file's MAC derives its key in a way that is not known here")
@@ -121,7 +126,7 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, byte
     if not 20 <= size <= 64:  # RFC 9879 section 9: shorter ones are weak
         raise FormatError("the PKCS#12 file's MAC has a key of an unreasonable size")
     key = hashlib.pbkdf2_hmac(_HMACS[prf], password.encode("utf-8"), salt, iterations, size)
-    return Mac(PBMAC1, _HMACS[function], iterations), key
+    return Mac(PBMAC1, _HMACS[function], iterations), [key]
 
 
 def _check_work(iterations: int) -> None:

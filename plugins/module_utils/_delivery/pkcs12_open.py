@@ -7,7 +7,7 @@ protected.
 
 Unlike the search of a host (pkcs12.py), this wants everything: a MAC must fit, and nothing may stay closed. No
 part is opened before the MAC has shown that whoever made the file knew the password; without one, the time is bounded.
-What is read here only for old files (RC2 and RC4) is left to cryptography, after its work was found to be bounded.
+On a host without Cryptodome, RC2 and RC4 are left to cryptography, after their work was found to be bounded.
 """
 
 from __future__ import annotations
@@ -64,12 +64,14 @@ class Opened:
         chain: digests of certificates that belong to none of the keys, sorted.
         profile: its name, or ``other``.
         mac: of pkcs12_mac.
+        windows_provider: the one that its keys name, or None.
     """
 
     keys: tuple[Stored, ...]
     chain: tuple[str, ...]
     profile: str
     mac: pkcs12_mac.Mac
+    windows_provider: str | None = None
 
 
 @dataclass(frozen=True)
@@ -101,7 +103,9 @@ def read(data: bytes, password: str) -> Opened:
         raise KeyUnreadable("not a readable PKCS#12 file: it has no MAC, so it may have been altered")
     with _format_errors():
         keys, chain = _describe_contents(whole.contents)
-    return Opened(keys, chain, export_profiles.profile_of(list(whole.schemes), whole.mac.hash), whole.mac)
+        providers = {_read_text(each, pkcs12_write.WINDOWS_PROVIDER) for each in whole.contents.key_attributes}
+    profile = export_profiles.profile_of(list(whole.schemes), whole.mac.hash)
+    return Opened(keys, chain, profile, whole.mac, providers.pop() if len(providers) == 1 else None)
 
 
 def read_whole(data: bytes, password: str) -> Whole:
@@ -217,7 +221,11 @@ def _compute_digest(data: bytes) -> str:
 
 def read_friendly_name(attributes: dict[str, bytes]) -> str | None:
     """The name that a key or certificate has in its file, or None."""
-    value = attributes.get(pkcs12_write.FRIENDLY_NAME)
+    return _read_text(attributes, pkcs12_write.FRIENDLY_NAME)
+
+
+def _read_text(attributes: dict[str, bytes], kind: str) -> str | None:
+    value = attributes.get(kind)
     if value is None or value[0] != pkcs12_write.BMP_STRING:
         return None
     return der.read(value).body.decode("utf-16-be", "replace")

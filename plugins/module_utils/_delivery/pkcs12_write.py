@@ -33,16 +33,19 @@ _DATA, _ENCRYPTED = "1.2.840.113549.1.7.1", "1.2.840.113549.1.7.6"
 _SHROUDED, _CERTIFICATE = "1.2.840.113549.1.12.10.1.2", "1.2.840.113549.1.12.10.1.3"
 _X509 = "1.2.840.113549.1.9.22.1"
 FRIENDLY_NAME, LOCAL_KEY_ID = "1.2.840.113549.1.9.20", "1.2.840.113549.1.9.21"
+#: szOID_PKCS_12_KEY_PROVIDER_NAME_ATTR: where Windows stores the key when it imports the file.
+WINDOWS_PROVIDER = "1.3.6.1.4.1.311.17.1"
 BMP_STRING = 0x1E
 
 
 @dataclass(frozen=True)
 class Entry:
-    """A key with what goes with it: its DER certificate, or None, and its name."""
+    """A key with what goes with it: its DER certificate, or None, its name, and its Windows provider."""
 
     key: PrivateKey = field(repr=False)
     certificate: bytes | None
     friendly_name: str
+    windows_provider: str | None = None
 
 
 def write(
@@ -68,7 +71,7 @@ def write(
     certificates += [_encode_certificate_bag(certificate, _encode_set(kept.items())) for certificate, kept in others]
     parts = [_encode_encrypted_data(_encode_sequence(*certificates), password, profile)] if certificates else []
     keys = [
-        _encode_bag(_SHROUDED, encrypt(entry.key.pkcs8, password, profile), _encode_attributes(entry))
+        _encode_bag(_SHROUDED, encrypt(entry.key.pkcs8, password, profile), _encode_attributes(entry, of_key=True))
         for entry in entries
     ]
     safe = _encode_sequence(*parts, _encode_content_info(_DATA, _encode_octets(_encode_sequence(*keys))))
@@ -110,9 +113,11 @@ def _encode_bag(kind: str, value: bytes, attributes: bytes) -> bytes:
     )
 
 
-def _encode_attributes(entry: Entry) -> bytes:
+def _encode_attributes(entry: Entry, of_key: bool = False) -> bytes:
     name = der.write(BMP_STRING, entry.friendly_name.encode("utf-16-be"))
     attributes = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, _encode_octets(bytes.fromhex(entry.key.facts.key_id)[:20]))]
+    if of_key and entry.windows_provider:
+        attributes.append((WINDOWS_PROVIDER, der.write(BMP_STRING, entry.windows_provider.encode("utf-16-be"))))
     return _encode_set(attributes)
 
 

@@ -27,8 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 WIDEST_MODE = 0o660
 #: Of a new file that no mode is named for.
 NEW_MODE = 0o600
-#: No private key file is larger: an RSA-16384 key in PEM has 13 kB.
-KEY_FILE_LIMIT = 256 * 1024
+#: An RSA-16384 key in PEM has 13 kB. Firefox's key4.db, whose error names the export command, has 288 kB.
+KEY_FILE_LIMIT = 1024 * 1024
 
 
 def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:

@@ -10,10 +10,15 @@ The certificates in PKCS#12 files are evidence about every key of the task, as t
 from __future__ import annotations
 
 import hashlib
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyUnreadable,
+    note_missing_library,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_bundles import is_keystore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
     KEY_FILE_LIMIT,
@@ -21,8 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
     read_content,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, pkcs8, reference, soundness
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+
+try:
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
 
 if TYPE_CHECKING:  # most keys are in files of their own, for which no certificate is read here
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
@@ -40,6 +51,35 @@ def _load_pkcs12_code() -> Any:
     return pkcs12_keys
 
 
+def _load_to_decrypt(content: bytes, passphrase: str | None) -> PrivateKey:
+    try:
+        return key_file.load(content, passphrase)
+    except KeyUnreadable as error:
+        # Not at the top: many keys have no passphrase.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_opening
+
+        if not isinstance(error.__cause__, key_opening.TypeHidden):
+            raise
+    load = "load_pem_private_key" if pem.looks_like_pem(content) else "load_der_private_key"
+    return key_file.load(pkcs8.compose(key_opening.open_by_library(load, content, passphrase)))
+
+
+def load_proven(key: PrivateKey) -> Any:
+    """The cryptography object of a key, with halves that belong together.
+
+    Whether the factors of an RSA key are prime is not looked at where that can be left out: it takes as long as a
+    hundred mails, and a key with others opens nothing. Nothing is ever sealed or written with these.
+    """
+    try:
+        info = pkcs8.parse(key.pkcs8)
+        plain = pkcs8.compose(replace(info, attributes=()))
+        loaded = serialization.load_der_private_key(plain, None, unsafe_skip_rsa_key_validation=True)
+        soundness.check(loaded, info, key.facts.public_key)
+    except (TypeError, ValueError, UnsupportedAlgorithm, FormatError):  # cryptography before 39; or a damaged key
+        return key_file.check_fully(key)
+    return loaded
+
+
 class KeyReader:
     """The key files of one task. The same content of a PKCS#12 file is decrypted once.
 
@@ -48,7 +88,9 @@ class KeyReader:
         opened: SHA-256 of these files.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, only_decrypts: bool = False) -> None:
+        """With ``only_decrypts``, a key is loaded even if its encryption hides whether it may sign."""
+        self._only_decrypts = only_decrypts
         self._bundles: dict[tuple[bytes, str | None], Any] = {}
         self.certificates: list[CertificateFacts] = []
         self.opened: set[str] = set()
@@ -80,7 +122,7 @@ class KeyReader:
         with path_in_errors(path):
             if is_keystore(content):
                 return self._from_bundle(content, key, passphrase)
-            return key_file.load(content, passphrase)
+            return _load_to_decrypt(content, passphrase) if self._only_decrypts else key_file.load(content, passphrase)
 
     def load_sound(self, key: str, passphrase: str | None) -> tuple[PrivateKey, object]:
         """The key fully checked, and its cryptography object; raises as ``load``."""
@@ -104,5 +146,7 @@ class KeyReader:
             except FormatError as error:
                 raise KeyUnreadable(f"a certificate in the PKCS#12 file cannot be read: {error}") from error
             self.opened.add(hashlib.sha256(content).hexdigest())
+        if not self._only_decrypts:
+            self._bundles[content, passphrase].require_type()
         private_key: PrivateKey = self._bundles[content, passphrase].key(name, path)
         return private_key

@@ -26,6 +26,16 @@ _IN_TEXT = (
         rb"\A(?:\xfe\xed\xfe\xed|\xce\xce\xce\xce)",
         "it is a Java keystore; make a PKCS#12 file of it, with keytool -importkeystore -deststoretype PKCS12",
     ),
+    (
+        rb"(?s)\ASQLite format 3\0.*nss(?:Private|Public)",
+        "it is an NSS database (Firefox, Thunderbird); list its keys with certutil -K -d sql:DIRECTORY, and export "
+        "each with pk12util -o FILE.p12 -n NICKNAME -d sql:DIRECTORY",
+    ),
+    (
+        rb"\A\([0-9]+:(?:protected-)?private-key\(|(?m:^Key: \((?:protected-)?private-key)|(?s:\A.{8}KBXf)",
+        "it is a file of GnuPG; list its keys with gpgsm --list-secret-keys, and export each with gpgsm -o FILE.p12 "
+        "--export-secret-key-p12 ADDRESS",
+    ),
     (rb"\A\s*MII[A-Za-z0-9+/]{3}IBAz", "it is a PKCS#12 file in base64; decode it first, with base64 -d"),
     (
         rb"\A\s*(?:~|\.{0,2}/)[^\n]{0,4000}\s*\Z",

@@ -12,30 +12,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileMissing,
-    FormatError,
     KeyNotFound,
     KeyopsError,
     KeyReferenceError,
     OptionError,
-    note_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem, pkcs8, reference, soundness
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-
-try:
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
-except ImportError as error:
-    note_missing_library(error)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader, load_proven
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem, reference
 
 
 @contextmanager
@@ -53,7 +42,7 @@ def opened(items: Sequence[dict], lock_in: str | None = None) -> Iterator[list[D
     for number, item in enumerate(items):
         _check_options(item, f"keys[{number}]")
     certificates = [_read_certificates(item["certificates"], f"keys[{number}]") for number, item in enumerate(items)]
-    files = KeyReader()
+    files = KeyReader(only_decrypts=True)
     # Files first: a wrong passphrase must not cost a login.
     keys: dict[int, Any] = {
         number: _read(item, f"keys[{number}]", files, certificates[number])
@@ -78,27 +67,11 @@ def _read(item: dict, option: str, files: KeyReader, known: list[bytes]) -> Any:
     try:
         key = files.load(item["key"], item["passphrase"])
         known += [facts.der for facts in files.certificates if facts.key_id == key.facts.key_id]
-        return _load_proven(key)
+        return load_proven(key)
     except FileMissing as error:
         raise KeyNotFound(f"{option}: there is no key at {item['key']}") from error
     except KeyopsError as error:
         raise type(error)(f"{option}: {error}") from error
-
-
-def _load_proven(key: PrivateKey) -> Any:
-    """The key, with halves that belong together.
-
-    Whether the factors of an RSA key are prime is not looked at where that can be left out: it takes as long as a
-    hundred mails, and a key with others opens nothing. Nothing is ever sealed or written with these.
-    """
-    try:
-        info = pkcs8.parse(key.pkcs8)
-        plain = pkcs8.compose(replace(info, attributes=()))
-        loaded = serialization.load_der_private_key(plain, None, unsafe_skip_rsa_key_validation=True)
-        soundness.check(loaded, info, key.facts.public_key)
-    except (TypeError, ValueError, UnsupportedAlgorithm, FormatError):  # cryptography before 39; or a damaged key
-        return key_file.check_fully(key)
-    return loaded
 
 
 def _check_options(item: dict, option: str) -> None:

@@ -108,6 +108,7 @@ def _read_wish(item: dict) -> Wish:
                 "key: a key on a token never leaves it in the clear, so it is not exported; archive it, and recover it "
                 "into the other token"
             )
+    _check_provider(item)
     if item["format"] == "token":
         return _read_token_wish(item)
     if item["pin"] is not None or item["extractable"]:
@@ -141,6 +142,16 @@ def _read_token_wish(item: dict) -> Wish:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
     reference.parse(item["dest"])
     return Wish(item, item["dest"], "token", PROFILES["modern"], HMAC)
+
+
+def _check_provider(item: dict) -> None:
+    provider = item["windows_provider"]
+    if provider is None:
+        return
+    if item["format"] != "pkcs12":
+        raise OptionError("windows_provider: only a PKCS#12 file names a provider; omit it, or give format: pkcs12")
+    if not (provider.isprintable() and provider == provider.strip() and 1 <= len(provider) <= 255):
+        raise OptionError("windows_provider: give the name as certutil -csplist shows it, 1 to 255 characters")
 
 
 def _check_pkcs8(item: dict) -> None:

@@ -26,7 +26,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._files import ExistingFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export.export_options import Wish, require_writable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export.export_sources import Source, facts_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export.export_sources import (
+    Source,
+    describe_provider,
+    facts_of,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -113,7 +117,8 @@ def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
     """
     newest, wanted = plan.known[-1], {source.key_id for source in plan.sources}
     had = {key["key_id"] for key in newest.keys}
-    differs = [name for name in ("format", "profile", "mac", "form") if newest.facts.get(name) != plan.facts[name]]
+    compared = ("format", "profile", "mac", "form", "windows_provider")
+    differs = [name for name in compared if newest.facts.get(name) != plan.facts.get(name)]
     # The owner's certificate may have been renewed since; nothing can be sealed to the new one any more.
     differs += [
         name for name in ("password_to", "encrypted_to") if bool(newest.facts.get(name)) != bool(plan.facts[name])
@@ -212,7 +217,8 @@ def _open(wish: Wish, content: bytes) -> dict:
     profile = opened.profile
     if opened.mac.iterations != export_profiles.PROFILES.get(profile, wish.profile).iterations:
         profile = "other"
-    return {"format": "pkcs12", "profile": profile, "mac": mac, "keys": keys, "chain": list(opened.chain), **nothing}
+    held = {"keys": keys, "chain": list(opened.chain), **describe_provider(opened.windows_provider)}
+    return {"format": "pkcs12", "profile": profile, "mac": mac, **held, **nothing}
 
 
 def _require_nothing_lost(wish: Wish, sources: Sequence[Source], before: dict | None) -> None:

@@ -230,7 +230,13 @@ def facts_of(wish: Wish, sources: Sequence[Source]) -> dict[str, Any]:
         "password_to": _name_digest(wish.handover.recipient) if wish.handover else None,
         "encrypted_to": _name_digest(wish.sealed_to) if wish.sealed_to else None,
         "form": wish.item["encrypt_to"]["form"] if wish.sealed_to else None,
+        **describe_provider(wish.item["windows_provider"]),
     }
+
+
+def describe_provider(provider: str | None) -> dict:
+    """The fact about the Windows provider; absent without one, as in the notes of earlier releases."""
+    return {"windows_provider": provider} if provider else {}
 
 
 def name_mac(wish: Wish) -> str | None:

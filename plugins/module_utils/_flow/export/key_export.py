@@ -166,7 +166,8 @@ def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
     if wish.format == "pkcs8":
         return pem.write("ENCRYPTED PRIVATE KEY", pkcs12_write.encrypt(keys[0].pkcs8, password, wish.profile))
     entries = [
-        pkcs12_write.Entry(key, source.certificate, source.friendly_name) for key, source in zip(keys, plan.sources)
+        pkcs12_write.Entry(key, source.certificate, source.friendly_name, wish.item["windows_provider"])
+        for key, source in zip(keys, plan.sources)
     ]
     own = {source.certificate for source in plan.sources}
     chain = dict.fromkeys(

@@ -31,6 +31,10 @@ except ImportError as error:
 _WRONG = "the passphrase does not open the key, or the file is damaged"
 
 
+class TypeHidden(FormatError):
+    """Only cryptography decrypts this RSA key, and does not tell whether it is RSASSA-PSS."""
+
+
 def open_pkcs8(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
     """The key in a DER EncryptedPrivateKeyInfo.
 
@@ -100,7 +104,7 @@ def _open_old(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
         return pkcs8.parse(opened)
     info = open_by_library("load_der_private_key", data, passphrase)
     if info.kind == identity.RSA:
-        raise FormatError(
+        raise TypeHidden(
             "it is encrypted in an outdated way that hides whether the key may only sign; encrypt it anew with "
             "openssl pkcs8 -topk8, or install pycryptodomex (role keyops.lifecycle.prepare)"
         )

@@ -9,8 +9,8 @@ owner chooses its cost; a wrong passphrase shows in the padding and the structur
 the work that a file asks for is bounded far below what a key's owner may ask for (pbes2.py), and nothing is handed to a
 library that would do whatever work it is asked for.
 
-Read are PBES2 with AES (what OpenSSL 3, Java and Windows write today) and PKCS#12's own triple DES (what they wrote
-before). Parts under RC2 or RC4 stay closed; that was usual for the certificates of old files, never for the keys.
+Read are PBES2 with AES (what OpenSSL 3, Java and Windows write today) and PKCS#12's own ciphers (what they wrote
+before; pkcs12_ciphers.py).
 """
 
 from __future__ import annotations
@@ -19,25 +19,14 @@ import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    WrongPassphrase,
-    note_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, old_ciphers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_kdf
-
-try:
-    from cryptography.hazmat.primitives.ciphers import Cipher, modes
-except ImportError as error:
-    note_missing_library(error)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongPassphrase
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_ciphers
 
 _DATA, _ENCRYPTED = "1.2.840.113549.1.7.1", "1.2.840.113549.1.7.6"
 _BAGS = "1.2.840.113549.1.12.10.1."
 _KEY, _SHROUDED, _CERTIFICATE, _NESTED = (_BAGS + number for number in "1236")
 _X509 = "1.2.840.113549.1.9.22.1"
-#: pbeWithSHAAnd3-KeyTripleDES-CBC and pbeWithSHAAnd2-KeyTripleDES-CBC: size of the key.
-_TRIPLE_DES = {"1.2.840.113549.1.12.1.3": 24, "1.2.840.113549.1.12.1.4": 16}
 
 #: Java's default was 100,000, OpenSSL's is 2,048, Windows's 2,000. A million costs half a second.
 _MOST_ITERATIONS = 1_000_000
@@ -106,7 +95,7 @@ def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] =
 
 
 def decrypt(data: bytes, passphrase: str) -> bytes:
-    """What is encrypted in a DER EncryptedPrivateKeyInfo, by PBES2 or PKCS#12's triple DES, with bounded work.
+    """What is encrypted in a DER EncryptedPrivateKeyInfo, by PBES2 or PKCS#12's own ciphers, with bounded work.
 
     Raises:
         WrongPassphrase: the passphrase does not fit.
@@ -117,9 +106,9 @@ def decrypt(data: bytes, passphrase: str) -> bytes:
         raise FormatError("not an encrypted private key")
     scheme = fields[0].expect(der.SEQUENCE).children()
     kind = der.read_dotted(scheme[0]) if scheme else ""
-    if kind in _TRIPLE_DES and len(scheme) == 2:
+    if kind in pkcs12_ciphers.SCHEMES and len(scheme) == 2:
         encrypted = fields[1].expect(der.OCTET_STRING).body
-        return _decrypt_triple_des(_TRIPLE_DES[kind], scheme[1], encrypted, passphrase)
+        return pkcs12_ciphers.decrypt(kind, scheme[1], encrypted, passphrase, _MOST_ITERATIONS)
     return pbes2.decrypt(data, passphrase, _LIMITS)
 
 
@@ -222,18 +211,3 @@ def _read_certificate(value: der.Element) -> Iterator[bytes]:
     kind, content = _read_content(value)
     if kind == _X509:
         yield _read_octets(content)
-
-
-def _decrypt_triple_des(size: int, parameters: der.Element, encrypted: bytes, passphrase: str) -> bytes:
-    salt, rounds = parameters.expect(der.SEQUENCE).children()[:2]
-    iterations = rounds.integer()
-    if not 1 <= iterations <= _MOST_ITERATIONS or len(encrypted) % 8:
-        raise FormatError("the encrypted part is damaged, or asks for an unreasonable number of iterations")
-    derive = pkcs12_kdf.Derivation(passphrase, _read_octets(salt), iterations, "sha1")
-    key, start = derive(pkcs12_kdf.KEY, size), derive(pkcs12_kdf.START, 8)
-    decryptor = Cipher(old_ciphers.load_triple_des(key), modes.CBC(start)).decryptor()
-    padded = decryptor.update(encrypted) + decryptor.finalize()
-    count = padded[-1] if padded else 0
-    if not 1 <= count <= 8 or padded[-count:] != bytes([count]) * count:
-        raise WrongPassphrase("the passphrase does not open it, or the file is damaged")
-    return padded[:-count]

@@ -18,13 +18,22 @@ KEY, START, MAC = 1, 2, 3
 _BLOCKS = {"sha1": 64, "sha224": 64, "sha256": 64, "sha384": 128, "sha512": 128}
 
 
-class Derivation:
-    """Keys of one passphrase, salt and number of iterations."""
+def list_encodings(passphrase: str) -> list[bytes]:
+    """The bytes that programs derive keys from, starting with the standard's terminated BMPString (appendix B.1).
 
-    def __init__(self, passphrase: str, salt: bytes, iterations: int, name: str) -> None:
+    Windows takes no bytes at all for a file without a password. OpenSSL before 1.1 widened each byte of the UTF-8.
+    """
+    widened = passphrase.encode("utf-8").decode("latin-1")
+    encodings = [(text + "\0").encode("utf-16-be") for text in dict.fromkeys((passphrase, widened))]
+    return encodings if passphrase else [*encodings, b""]
+
+
+class Derivation:
+    """Keys of one passphrase (a text, or one of ``list_encodings``), salt and number of iterations."""
+
+    def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, name: str) -> None:
         self._name, self._iterations, self._block = name, iterations, _BLOCKS[name]
-        # The passphrase is a BMPString with its end mark (appendix B.1).
-        password = (passphrase + "\0").encode("utf-16-be")
+        password = list_encodings(passphrase)[0] if isinstance(passphrase, str) else passphrase
         self._input = self._fill(salt) + self._fill(password)
 
     def __call__(self, purpose: int, size: int) -> bytes:

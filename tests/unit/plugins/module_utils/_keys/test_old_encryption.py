@@ -14,15 +14,10 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, WrongPassphrase
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 
-#: How openssl is told, and whether the key's type can be read on every host.
-SCHEMES = {
-    "-v2 des3": True,
-    "-v1 PBE-SHA1-3DES": True,
-    "-v1 PBE-SHA1-2DES": True,
-    "-v1 PBE-MD5-DES": True,
-    "-v1 PBE-SHA1-RC2-40": False,
-    "-v1 PBE-SHA1-RC4-128": False,
-}
+SCHEMES = (
+    *("-v2 des3", "-v1 PBE-SHA1-3DES", "-v1 PBE-SHA1-2DES", "-v1 PBE-MD5-DES"),
+    *("-v1 PBE-SHA1-RC2-40", "-v1 PBE-SHA1-RC2-128", "-v1 PBE-SHA1-RC4-40", "-v1 PBE-SHA1-RC4-128"),
+)
 
 
 @pytest.fixture(scope="module", params=["RSA", "RSA-PSS"])
@@ -38,10 +33,6 @@ def test_what_may_only_sign_is_reported(plain, scheme, shell, tmp_path):
     options = f"{scheme} -provider legacy -provider default -passout pass:abcdef"
     shell(f"openssl pkcs8 -topk8 {options} -in {path} -out {tmp_path}/key.pem")
     data = (tmp_path / "key.pem").read_bytes()
-    if not SCHEMES[scheme]:
-        with pytest.raises(KeyUnreadable):
-            file.load(data, "abcdef")
-        return
     facts = file.load(data, "abcdef").facts
     assert facts == replace(file.facts_of(path.read_bytes()), container="encrypted-pkcs8")
     assert facts.algorithm == algorithm

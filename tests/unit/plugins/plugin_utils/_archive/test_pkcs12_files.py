@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -209,12 +211,71 @@ def test_all_files_that_do_not_open_are_named_at_once(scene: story.Scene) -> Non
     assert not archive(scene, host, items[:1], on_refusal="skip")["changed"], "b.p12 may hide a certificate"
 
 
-def test_a_key_under_rc2_is_not_taken(scene: story.Scene) -> None:
-    """The library opens it, and then an RSASSA-PSS key looks like one that decrypts."""
+def test_a_key_under_rc2_keeps_its_type_and_its_mark(scene: story.Scene) -> None:
     host = scene.machine("office")
+    item = {"key": str(host.folder / "a.p12"), "passphrase": "secret"}
+    pkcs12(host.folder / "a.p12", "secret", "-legacy", "-keypbe", "PBE-SHA1-RC2-40", "-keysig")
+    assert archive(scene, host, [item])["error_class"] == "SigningUsageRefused"
     pkcs12(host.folder / "a.p12", "secret", "-legacy", "-keypbe", "PBE-SHA1-RC2-40")
-    with pytest.raises(KeyUnreadable, match="outdated"):
-        archive(scene, host, [{"key": str(host.folder / "a.p12"), "passphrase": "secret"}])
+    assert archive(scene, host, [item])["changed"]
+
+
+@pytest.mark.parametrize("name", ["a.p12", "a.key"])
+def test_without_cryptodome_a_key_under_rc4_only_decrypts(
+    scene: story.Scene, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Then cryptography decrypts it, and an RSASSA-PSS key looks like any other. That matters only to the archive."""
+    host = scene.machine("office")
+    path, certificate = host.folder / "a.p12", host.folder / "a.pem"
+    pkcs12(path, "secret", "-legacy", "-keypbe", "PBE-SHA1-RC4-128", usage="keyEncipherment", kind="RSA:2048")
+    certificate.write_bytes(story.openssl("pkcs12", "-legacy", "-in", path, "-passin", "pass:secret", "-nodes"))
+    old = ("-v1", "PBE-SHA1-RC4-128", "-provider", "legacy", "-provider", "default", "-passout", "pass:secret")
+    story.openssl("pkcs8", "-topk8", *old, "-in", certificate, "-out", host.folder / "a.key")
+    mail = story.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", certificate, stdin=b"Hello")
+    (host.folder / "a.p7m").write_bytes(mail)
+    for module in ("Cryptodome.Cipher", "Cryptodome.IO"):
+        monkeypatch.setitem(sys.modules, module, None)
+    item = {"key": str(host.folder / name), "passphrase": "secret"}
+    with pytest.raises(KeyUnreadable):
+        archive(scene, host, [item])
+    source = {"src": str(host.folder / "a.p7m"), "dest": str(host.folder / "a.txt")}
+    host.run("data_recovery", keys=[item], sources=[source])
+    assert (host.folder / "a.txt").read_bytes() == b"Hello"
+
+
+@pytest.mark.parametrize("cipher", ["3des-pkcs12", "rc2-40", "arcfour"])
+def test_no_password_as_windows_writes_it(scene: story.Scene, cipher: str) -> None:
+    """Its keys are derived from no bytes, and not from the terminator of an empty text."""
+    host = scene.machine("office")
+    key, certificate, path = (host.folder / name for name in ("a.key", "a.pem", "a.pfx"))
+    story.make_certificate(key, certificate, "a", "EC:P-256", "keyAgreement")
+    inputs = ("--load-privkey", key, "--load-certificate", certificate, "--p12-name", "a", "--outfile", path)
+    command = ["certtool", "--to-p12", "--outder", "--null-password", "--pkcs-cipher", cipher, *inputs]
+    subprocess.run(command, check=True, capture_output=True, stdin=subprocess.DEVNULL)
+    assert archive(scene, host, [{"key": str(path)}])["changed"]
+
+
+def test_a_password_as_openssl_1_0_encoded_it(scene: story.Scene) -> None:
+    """It took each byte for a character. Today's openssl still reads such files."""
+    host = scene.machine("office")
+    path = host.folder / "a.p12"
+    pkcs12(path, "pässwort€".encode().decode("latin-1"), *SCHEMES["openssl 1, Windows 7, Java 8"])
+    story.openssl("pkcs12", "-legacy", "-in", path, "-passin", "pass:pässwort€", "-noout")
+    assert archive(scene, host, [{"key": str(path), "passphrase": "pässwort€"}])["changed"]
+    with pytest.raises(WrongPassphrase):
+        archive(scene, host, [{"key": str(path), "passphrase": "pösswort€"}])
+
+
+def test_the_key_stores_of_nss_and_gnupg_are_named_with_their_export_command(scene: story.Scene) -> None:
+    host = scene.machine("office")
+    subprocess.run(["certutil", "-N", "-d", f"sql:{host.folder}", "--empty-password"], check=True)
+    key = host.folder / "a.key"
+    for content in (b"(21:protected-private-key(3:rsa(1:n", b"Created: 20150101T000000\nKey: (private-key (rsa (n #00"):
+        key.write_bytes(content)
+        with pytest.raises(KeyUnreadable, match="--export-secret-key-p12"):
+            archive(scene, host, [{"key": str(key)}])
+    with pytest.raises(KeyUnreadable, match="pk12util -o"):
+        archive(scene, host, [{"key": str(host.folder / "key4.db")}])
 
 
 @pytest.mark.parametrize("passphrase", [None, "wrong"])

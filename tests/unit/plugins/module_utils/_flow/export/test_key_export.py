@@ -528,3 +528,17 @@ def test_an_old_file_is_read_by_every_library(host, options):
     assert (opened.keys[0].certificate is not None, opened.chain, opened.profile) == (True, (), "other")
     with pytest.raises(_errors.WrongPassphrase):
         pkcs12_open.read(path.read_bytes(), "wrong")
+
+
+def test_a_windows_provider_is_named_on_each_key_and_compared(host):
+    name = "Microsoft Software Key Storage Provider"
+    plain = host.item("new", "old", profile="windows")
+    named = {**plain, "windows_provider": name}
+    actions = [host.run(item).results[0]["action"] for item in (plain, named, named)]
+    assert actions == ["created", "replaced", "kept"]
+    shown = openssl("pkcs12", "-in", host.out / "a.p12", "-passin", f"pass:{PASSWORD}", "-nodes").decode()
+    assert shown.count(f"Microsoft CSP Name: {name}\n") == 2
+    assert host.run(plain).results[0]["action"] == "replaced"
+    for wrong in ({**named, "windows_provider": ""}, host.item("new", format="pkcs8", windows_provider=name)):
+        with pytest.raises(_errors.OptionError):
+            host.run(wrong)

@@ -1,0 +1,77 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""PKCS#12's own password-based encryption (RFC 7292 appendix C): triple DES, RC2 and RC4. It is only decrypted here.
+
+RC2 and RC4 require Cryptodome, which every host that archives keys has.
+"""
+
+from __future__ import annotations
+
+import contextlib
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    WrongPassphrase,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12_kdf
+
+try:
+    from cryptography.hazmat.primitives.ciphers import Cipher, modes
+except ImportError as error:
+    note_missing_library(error)
+
+#: The cipher and its key size in bytes, by OID.
+SCHEMES = {
+    f"1.2.840.113549.1.12.1.{number}": scheme
+    for number, scheme in enumerate([("rc4", 16), ("rc4", 5), ("3des", 24), ("3des", 16), ("rc2", 16), ("rc2", 5)], 1)
+}
+_BLOCK = 8
+
+
+def decrypt(kind: str, parameters: der.Element, encrypted: bytes, passphrase: str, most_iterations: int) -> bytes:
+    """The ASN.1 SEQUENCE that was encrypted with one of ``SCHEMES``.
+
+    Raises:
+        WrongPassphrase: no encoding of the passphrase decrypts it.
+        FormatError: it is damaged, asks for too much work, or this host lacks the cipher.
+    """
+    cipher, size = SCHEMES[kind]
+    salt, rounds = parameters.expect(der.SEQUENCE).children()[:2]
+    iterations = rounds.integer()
+    if not 1 <= iterations <= most_iterations or (cipher != "rc4" and len(encrypted) % _BLOCK):
+        raise FormatError("the encrypted part is damaged, or asks for an unreasonable number of iterations")
+    for password in pkcs12_kdf.list_encodings(passphrase):
+        derive = pkcs12_kdf.Derivation(password, salt.expect(der.OCTET_STRING).body, iterations, "sha1")
+        decrypted = _run_cipher(cipher, derive(pkcs12_kdf.KEY, size), derive, encrypted)
+        # RC4 has no padding, and a wrong key passes that of the others once in 256 times: the structure decides.
+        with contextlib.suppress(FormatError):
+            content = decrypted if cipher == "rc4" else _remove_padding(decrypted)
+            der.read_sequence(ber.to_der(content))
+            return content
+    raise WrongPassphrase("the passphrase does not open it, or the file is damaged")
+
+
+def _run_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypted: bytes) -> bytes:
+    if cipher == "3des":
+        decryptor = Cipher(old_ciphers.load_triple_des(key), modes.CBC(derive(pkcs12_kdf.START, _BLOCK))).decryptor()
+        return decryptor.update(encrypted) + decryptor.finalize()
+    try:
+        from Cryptodome.Cipher import ARC2, ARC4
+    except ImportError as error:
+        raise FormatError("RC2 and RC4 require pycryptodomex (role keyops.lifecycle.prepare)") from error
+    if cipher == "rc4":
+        return ARC4.new(key).decrypt(encrypted)
+    start = derive(pkcs12_kdf.START, _BLOCK)
+    rc2 = ARC2.new(key, ARC2.MODE_CBC, start, effective_keylen=8 * len(key))  # noqa: S304 - it only decrypts old files
+    return rc2.decrypt(encrypted)
+
+
+def _remove_padding(padded: bytes) -> bytes:
+    count = padded[-1] if padded else 0
+    if not 1 <= count <= _BLOCK or padded[-count:] != bytes([count]) * count:
+        raise FormatError("the padding is invalid")
+    return padded[:-count]
