@@ -113,6 +113,11 @@ def find_usage_of_type(word: str) -> str | None:
     return usages[0] if len(usages) == 1 else None
 
 
+def find_nonsigning_usage(word: str) -> str | None:
+    """The one usage under which a key of this type can be archived, if it has one."""
+    return next((usage for usage in usages_of(word) if usage in NONSIGNING), None)
+
+
 def choose_signature_hash(word: str) -> str | None:
     """The hash that keys of this type sign with; None where the type has its own."""
     if word.startswith("rsa-"):

@@ -56,6 +56,8 @@ class KeyFacts:
         bound_usage: the usage that the key carries inside itself, or None; ``conflict`` for an attribute that does not
             bind it to exactly one usage (see _keys/usage_attribute.py): then no usage fits.
         container: ``pkcs8``, ``encrypted-pkcs8``, ``traditional`` (PKCS#1, SEC1, DSA), ``pkcs12`` or ``openssh``.
+        allows_everything: another program has marked it for both signing and encryption, which is no evidence of
+            what it was used for. ``bound_usage`` is then None for a file, and ``signature`` on a token.
     """
 
     key_id: str
@@ -63,6 +65,7 @@ class KeyFacts:
     public_key: bytes
     bound_usage: str | None
     container: str
+    allows_everything: bool = False
 
 
 @dataclass(frozen=True)

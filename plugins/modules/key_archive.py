@@ -130,6 +130,10 @@ results:
       description: SHA-256 of the sealed key, its name in the vault.
       type: str
       returned: when it is archived
+    alarm:
+      description: Whether it was refused because it signs, although the vault holds an archive of it.
+      type: bool
+      returned: always
     refusal:
       description: Why it may not be archived.
       type: dict

@@ -15,6 +15,7 @@ import re
 import sys
 
 import local_play
+import old_archive
 import process_memory
 import pytest
 import story
@@ -327,6 +328,21 @@ def test_a_key_that_signs_as_another_object_of_its_token_is_refused(scene, host,
     rows = [row for row in host.store.call("private_key_info", **looking)["results"] if row["key_id"] == key_id]
     assert len(rows) == len(labels) and not any(row["archivable"] for row in rows)
     assert {row["refusal"]["class"] for row in rows} == {refusal}
+
+
+@pytest.mark.parametrize("signs", [False, True])
+def test_the_sign_flag_that_nss_gives_an_imported_key_raises_no_alarm(scene, signs):
+    """The key was archived from its PKCS#12 file. Only a certificate shows that it signs."""
+    nss = Host(scene, f"thunderbird-{signs}", (), nss=True)
+    archive, key = old_archive.Archive(nss.machine.folder / "old"), old_archive.make_key()
+    path = archive.add("a.p12", key, old_archive.certify(key), "-name", "mail", password="secret")
+    assert _archive(scene, nss, {"key": str(path), "passphrase": "secret", "usage": "key_transport"})["changed"]
+    if signs:
+        archive.add("a.p12", key, old_archive.certify(key, old_archive.DUAL_USE), "-name", "mail", password="secret")
+    database = ("-d", f"sql:{nss.store.folder}", "-k", str(nss.store.folder / "pin"))
+    assert nss.store.run(["pk12util", "-i", str(path), "-W", "secret", *database]).returncode == 0
+    (row,) = _archive(scene, nss, nss.key("mail", "NSS Certificate DB"))["results"]
+    assert (row["key_id"], row["refusal"]["class"], row["alarm"]) == (key.key_id, "SigningAttributeRefused", signs)
 
 
 def test_wrong_options_are_told(scene, host, archived):

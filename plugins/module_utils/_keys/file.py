@@ -122,7 +122,7 @@ def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
 def bind_usage(key: PrivateKey, usage: str) -> PrivateKey:
     """The same key, bound to the usage."""
     info = pkcs8.bind_usage(pkcs8.parse(key.pkcs8), usage)
-    return PrivateKey(pkcs8.compose(info), replace(key.facts, bound_usage=info.usage))
+    return PrivateKey(pkcs8.compose(info), replace(key.facts, bound_usage=info.usage, allows_everything=False))
 
 
 def from_cryptography(private_key: Any, usage: str | None = None) -> PrivateKey:
@@ -237,7 +237,8 @@ def _read_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
 
 def _facts_of(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:
     public_key = pkcs8.read_public_half(info)
-    return _make_facts(public_key, pkcs8.find_algorithm_word(info, public_key), info.usage, container)
+    facts = _make_facts(public_key, pkcs8.find_algorithm_word(info, public_key), info.usage, container)
+    return replace(facts, allows_everything=info.allows_everything)
 
 
 def _make_facts(public_key: bytes, algorithm: str, usage: str | None, container: str) -> KeyFacts:

@@ -55,6 +55,11 @@ class PrivateKeyInfo:
         """The usage in the attributes (see usage_attribute.read)."""
         return usage_attribute.read(self.attributes)
 
+    @property
+    def allows_everything(self) -> bool:
+        """See usage_attribute.allows_everything."""
+        return usage_attribute.allows_everything(self.attributes)
+
 
 def parse(data: bytes) -> PrivateKeyInfo:
     """The parts of a DER PrivateKeyInfo or OneAsymmetricKey.

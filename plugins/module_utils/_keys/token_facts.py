@@ -57,6 +57,11 @@ def may_sign(attributes: Mapping[str, bool]) -> bool:
     return any(attributes.get(name) for name in _SIGNING)
 
 
+def allows_everything(attributes: Mapping[str, bool]) -> bool:
+    """Whether the key may both sign and decrypt or derive, as NSS allows every key that it imports."""
+    return may_sign(attributes) and any(attributes.get(name) for name in ("decrypt", "unwrap", "derive"))
+
+
 def facts_of(key: TokenObject) -> KeyFacts:
     """The facts of a private key on a token.
 
@@ -76,6 +81,7 @@ def facts_of(key: TokenObject) -> KeyFacts:
         public_key,
         find_usage_of_attributes(key.attributes),
         CONTAINER,
+        allows_everything(key.attributes),
     )
 
 
@@ -88,13 +94,19 @@ class Pool:
             found: objects that were read in full; of several tokens, where a task looks at several.
         """
         self._usages: dict[str, set[str | None]] = {}
+        self._only_sign: set[str] = set()
+        self._unrestricted: set[str] = set()
         for item in token_objects:
             if item.kind == "private_key" and item.key_id is not None:
                 self._usages.setdefault(item.key_id, set()).add(find_usage_of_attributes(item.attributes))
+                if may_sign(item.attributes):
+                    (self._unrestricted if allows_everything(item.attributes) else self._only_sign).add(item.key_id)
 
     def facts(self, facts: KeyFacts) -> KeyFacts:
         """A key's facts, with the usage of all its objects: of differing ones the worst."""
         usages = self._usages.get(facts.key_id, set()) | {facts.bound_usage}
+        is_unrestricted = facts.allows_everything or facts.key_id in self._unrestricted
+        facts = replace(facts, allows_everything=is_unrestricted and facts.key_id not in self._only_sign)
         if len(usages) == 1:
             return facts
         for worst in ("signature", CONFLICT, None):

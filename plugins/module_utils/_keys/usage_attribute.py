@@ -7,10 +7,10 @@
 Only the very bytes that are written here bind a key. Other programs write this attribute too, and mean less by it:
 Windows and ``openssl pkcs12 -keyex`` mark the keys of TLS servers with dataEncipherment, and an elliptic key that
 Windows keeps for ECDH may sign there as well. So a foreign attribute can say that a key signs, and never that it does
-not.
+not. Windows' mark for all uses says neither (docs/adr/0026-marks-that-allow-everything.md).
 
-An attribute that mixes usages, stands there twice, or is malformed, reads as ``CONFLICT``: never as nothing, because
-"nothing" could be filled by a declared usage.
+Any other attribute that mixes usages, stands there twice, or is malformed, reads as ``CONFLICT``: never as nothing,
+because "nothing" could be filled by a declared usage.
 """
 
 from __future__ import annotations
@@ -40,6 +40,8 @@ USAGE_BITS = {
 }
 
 _OID = der.oid("2.5.29.15")
+#: 0x90, which Windows writes for a key that its key store does not restrict.
+_EVERYTHING = frozenset({"digitalSignature", "dataEncipherment"})
 
 
 def encode(usage: str) -> bytes:
@@ -63,15 +65,25 @@ def read(attributes: Sequence[der.Element]) -> str | None:
     return own[0] if own else _read_foreign(stated[0])
 
 
+def allows_everything(attributes: Sequence[der.Element]) -> bool:
+    """Whether the key has Windows' mark for all uses, and no other."""
+    return [_read_value(attribute) for attribute in attributes if is_usage_attribute(attribute)] == [_EVERYTHING]
+
+
 def _read_foreign(attribute: der.Element) -> str | None:
     """What another program's attribute says against a key; None when it says nothing against it."""
+    usage = usage_of(_read_value(attribute))
+    return None if usage in NONSIGNING or allows_everything([attribute]) else usage
+
+
+def _read_value(attribute: der.Element) -> frozenset[str]:
+    """The bits of a usage attribute; none if it is malformed, which ``usage_of`` takes for a conflict."""
     try:
         dummy, values = attribute.expect(der.SEQUENCE).children()
         (value,) = values.expect(der.SET).children()
-        usage = usage_of(_read_bits(value))
+        return _read_bits(value)
     except (FormatError, ValueError):
-        return CONFLICT
-    return None if usage in NONSIGNING else usage
+        return frozenset()
 
 
 def usage_of(bits: frozenset[str]) -> str:

@@ -28,7 +28,8 @@ shows this list (tests/lib/page_tables.py writes it).
 13. EvidenceNotReadable: something in the key's own folder is or may be a certificate, request or SSH key, and cannot be
     read (cut off, damaged, encrypted, too large).
 14. DeclaredUsageOnlyRefused: the declared usage is all there is: no usage in the key, no receipt, no certificate or
-    request that confirms it. ``accept_declared_usage`` lifts this step alone.
+    request that confirms it. ``accept_declared_usage`` lifts this step alone. A key file with Windows' mark for
+    all uses (0x90) passes only with a certificate.
 15. SigningRegisterRefused: the vault's signing register has the key.
 16. FrozenRefused: the key is frozen.
 17. PolicyRefused: the task's policy forbids archiving keys of this usage.
@@ -45,9 +46,12 @@ signing register (``judge_against_vault``) and the fleet audit stand behind this
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
+    ArchiveRefusal,
     DeclaredUsageOnlyRefused,
     EvidenceNotReadable,
     ExtendedKeyUsageRefused,
@@ -87,6 +91,16 @@ def judge(evidence: Evidence) -> str:
     _judge_not_readable(evidence)  # 13
     _judge_confirmation(evidence, own)  # 14
     return usage
+
+
+def judge_without_mark(evidence: Evidence) -> ArchiveRefusal | None:
+    """What refuses a key whose token allows it everything, apart from that; only this may raise an alarm."""
+    declared = evidence.declared_usage or _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
+    try:
+        judge(replace(evidence, facts=replace(evidence.facts, bound_usage=None), declared_usage=declared))
+    except ArchiveRefusal as refusal:
+        return refusal
+    return None
 
 
 def judge_declared(name: str, usage: str | None) -> None:
@@ -262,6 +276,11 @@ def _judge_not_readable(evidence: Evidence) -> None:
 
 
 def _judge_confirmation(evidence: Evidence, own: tuple[CertificateFacts, ...]) -> None:
+    if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in own):
+        raise DeclaredUsageOnlyRefused(
+            f"{_name(evidence)}: Windows has marked this key for both signing and encryption, so only a "
+            "certificate shows what it is for. Name one that allows encryption only."
+        )
     confirmed = (
         evidence.facts.bound_usage or evidence.receipt_usage or _algorithms.find_usage_of_type(evidence.facts.algorithm)
     )

@@ -12,7 +12,8 @@ rules that fits:
 1. A key that belongs on the host and is missing is lost.
 2. The host has refused it, the vault knows that it signs, or has frozen or destroyed it, or the policy forbids its
    archive: refused.
-   If the vault has an archive of a key that turns out to sign, that is an alarm.
+   If the vault has an archive of a key that turns out to sign, that is an alarm. A token that merely allows
+   the key everything does not show that.
 3. An archive of this host, with the same owner, usage, groups and all certificates: it is archived.
 4. It would have to be archived again, and its token does not give it out any more: refused.
 5. It is to be sealed.
@@ -34,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
 
 #: Refusals that show that a key signs, or may.
-_SIGNS = frozenset(
+SIGNS = frozenset(
     refusal.__name__
     for refusal in (
         _errors.SigningOnlyTypeRefused,
@@ -80,6 +81,7 @@ class Decision:
         revision: the archive, when there is one.
         certificates: DER of the certificates that the record is to have.
         outdated: what this host's archive of the key has otherwise than it is wanted now; empty when there is none.
+        key_owner: whom the record is to name.
     """
 
     index: int
@@ -90,6 +92,7 @@ class Decision:
     revision: Record | None = field(default=None, repr=False)
     certificates: tuple[bytes, ...] = field(default=(), repr=False)
     outdated: tuple[str, ...] = ()
+    key_owner: str = ""
 
     @property
     def key_id(self) -> str:
@@ -97,15 +100,23 @@ class Decision:
 
 
 def decide(
-    rows: Sequence[dict], certificates: Mapping[str, tuple[bytes, ...]], known: KeysInVault, terms: Terms
+    rows: Sequence[dict],
+    certificates: Mapping[str, tuple[bytes, ...]],
+    known: KeysInVault,
+    terms: Terms,
+    owners: Mapping[str, str] | None = None,
 ) -> list[Decision]:
     """What happens to each key, in the order of ``rows``.
 
     Args:
         rows: the host's facts about each.
         certificates: by key ID.
+        owners: by key ID, instead of the one owner in ``terms``.
     """
-    return [_decide(index, row, certificates, known, terms) for index, row in enumerate(rows)]
+    return [
+        _decide(index, row, certificates, known, replace(terms, key_owner=owners[row["key_id"]]) if owners else terms)
+        for index, row in enumerate(rows)
+    ]
 
 
 def _decide(
@@ -121,7 +132,7 @@ def _decide(
         return Decision(index, row, "refused", refusal)
     if not key_id:
         return Decision(index, row, "seal")
-    wanted = Decision(index, row, "seal", certificates=certificates[key_id])
+    wanted = Decision(index, row, "seal", certificates=certificates[key_id], key_owner=terms.key_owner)
     archives = known.archives(key_id)
     own = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
     differences = [_list_differences(archive, wanted, terms) for archive in own]
@@ -166,7 +177,7 @@ def _refuse(decision: Decision, known: KeysInVault) -> Decision:
     refusal: dict = decision.refusal or {}
     if not decision.row["key_id"] or not known.records(decision.key_id):
         return decision
-    if refusal["class"] in _SIGNS:
+    if decision.row.get("without_mark", refusal["class"]) in SIGNS:
         # Evidence may be forged, so it alarms and freezes nothing.
         advice = (
             " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it is "

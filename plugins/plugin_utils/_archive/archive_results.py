@@ -62,7 +62,7 @@ def _make_item(decision: Decision, state: str, revision: Record | None = None, c
     """One item of the module's results."""
     return {
         **{name: decision.row[name] for name in ("key", "key_id", "usage", "algorithm")},
-        **{"state": state, "changed": changed, "refusal": decision.refusal},
+        **{"state": state, "changed": changed, "refusal": decision.refusal, "alarm": decision.is_alarm},
         **{"record": revision.number if revision else None, "sealed_key": revision.sealed_key if revision else None},
     }
 

@@ -116,6 +116,7 @@ class KeySeen:
         ssh_uses: files of SSH that name its public key.
         declared: its item of ``keyops_keys``, or an empty dictionary.
         path: the reference as the host knows it, without the number of the key in its file.
+        allows_everything: its token lets it both sign and decrypt, which does not show that it has signed.
     """
 
     host: str
@@ -138,6 +139,7 @@ class KeySeen:
     error: str | None = None
     declared: dict = field(default_factory=dict, repr=False)
     path: str = ""
+    allows_everything: bool = False
 
     @property
     def on_token(self) -> bool:

@@ -27,6 +27,7 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
@@ -207,7 +208,13 @@ def _read_key(host: str, row: Mapping, by_key: Mapping[str, list[CertificateSeen
         error=_read_message(row.get("error")),
         declared=_name_owner(declared.get(path, _UNDECLARED), row),
         path=path,
+        allows_everything=_allows_everything(row.get("token")),
     )
+
+
+def _allows_everything(token: object) -> bool:
+    attributes = token.get("attributes") if isinstance(token, Mapping) else None
+    return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
 
 
 def _read_declared(item: Mapping) -> dict:

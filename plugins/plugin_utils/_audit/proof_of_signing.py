@@ -133,7 +133,7 @@ def find_evidence(
             new = _make_from_certificate(certificate, signing, anchors)
             evidence.setdefault(hashlib.sha256(certificate.der or new.text.encode()).hexdigest(), new)
     for key in places:
-        if key.usage in declared_usage.usages.SIGNING:
+        if key.usage in declared_usage.usages.SIGNING and not key.allows_everything:
             evidence[f"usage {key.host} {key.place}"] = Evidence(
                 f"{key.host}:{key.place} carries the usage {key.usage}"
             )

@@ -15,9 +15,11 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ArchiveRefusal,
+    DeclaredUsageOnlyRefused,
     KeyopsError,
     NotWrappable,
     OptionError,
+    UnknownUsageRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import keys_to_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
@@ -91,16 +93,19 @@ def examine(task: HostTask, files: KeyReader, on_tokens: Any) -> tuple[list[Exam
     )
     evidence_of_each = iter(zip(gathered.evidence, gathered.receipts))
     examined = [
-        _judge(item, *next(evidence_of_each), on_tokens) if facts else _judge_missing(item, item["key"] in belongs)
+        judge_key(item, *next(evidence_of_each), on_tokens) if facts else _judge_missing(item, item["key"] in belongs)
         for item, facts in zip(task.params["keys"], read)
     ]
     not_looked_at = (*gathered.not_looked_at, *(on_token.not_looked_at if on_token else ()))
-    return _refuse_in_every_file(examined), [f"not looked at for evidence: {text}" for text in not_looked_at]
+    return refuse_in_every_file(examined), [f"not looked at for evidence: {text}" for text in not_looked_at]
 
 
-def _refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
-    """What refuses a key in one file refuses it in every other."""
-    refusals = {key.evidence.facts.key_id: key.refusal for key in examined if key.evidence and key.refusal}
+def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
+    """What refuses a key in one file refuses it in every other; mere lack of evidence hides no other refusal."""
+    ranked = sorted(
+        examined, key=lambda key: not isinstance(key.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused))
+    )
+    refusals = {key.evidence.facts.key_id: key.refusal for key in ranked if key.evidence and key.refusal}
     return [
         replace(key, refusal=refusals[key.evidence.facts.key_id], usage=None)
         if key.evidence and key.evidence.facts.key_id in refusals
@@ -129,7 +134,8 @@ def _make_subject(item: dict, facts: KeyFacts) -> evidences.Subject:
     )
 
 
-def _judge(item: dict, evidence: Evidence, receipt: Receipt | None, on_tokens: Any) -> Examined:
+def judge_key(item: dict, evidence: Evidence, receipt: Receipt | None, on_tokens: Any) -> Examined:
+    """One existing key with its usage or its refusal."""
     try:
         usage = judge(evidence)
     except ArchiveRefusal as refusal:

@@ -17,7 +17,7 @@ import os
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, SigningAttributeRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive.examined_keys import (
     Examined,
     examine,
@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
 
@@ -66,10 +67,15 @@ def _gather_facts(task: HostTask) -> FlowResult:
     if not task.check_mode:
         own = [key for key in examined if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12"]
         _receipts.relocate(state_dir, [(key.receipt, key.item["key"]) for key in own])
+    relay = {**describe_evidence(examined), "opened": sorted(files.opened), "receipted": receipted}
+    return FlowResult(False, [make_row(key) for key in examined], relay=relay, warnings=warnings)
+
+
+def describe_evidence(examined: list[Examined]) -> dict:
+    """The members ``certificates`` and ``heads`` of the relay."""
     kept = {key.evidence.facts.key_id: _list_certificates(key.evidence) for key in examined if key.evidence}
     heads = {(key.receipt.log_number, key.receipt.log_digest) for key in examined if key.receipt}
-    relay = {"certificates": kept, "heads": sorted(heads), "opened": sorted(files.opened), "receipted": receipted}
-    return FlowResult(False, [_make_row(key) for key in examined], relay=relay, warnings=warnings)
+    return {"certificates": kept, "heads": sorted(heads)}
 
 
 def _list_certificates(evidence: Evidence) -> list[str]:
@@ -82,7 +88,8 @@ def _list_certificates(evidence: Evidence) -> list[str]:
     return [canonical.encode(der) for der in sorted(own)]
 
 
-def _make_row(key: Examined) -> dict:
+def make_row(key: Examined) -> dict:
+    """What the controller decides by."""
     facts = key.evidence.facts if key.evidence else None
     refusal = {"class": type(key.refusal).__name__, "message": str(key.refusal)} if key.refusal else None
     return {
@@ -94,4 +101,13 @@ def _make_row(key: Examined) -> dict:
         "receipt": key.receipt.sealed_key if key.receipt else None,
         "stays_inside": str(key.stays_inside) if key.stays_inside else None,
         "lost": key.lost,
+        **_describe_mark(key),
     }
+
+
+def _describe_mark(key: Examined) -> dict:
+    """For a key that is refused because its token allows it everything: the class of its refusal without that."""
+    if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
+        return {}
+    refusal = eligibility.judge_without_mark(key.evidence)
+    return {"without_mark": type(refusal).__name__ if refusal else ""}

@@ -40,6 +40,7 @@ ENCRYPTION_ONLY = {
     "mail and clientAuth, data too": ["keyUsage = critical, keyEncipherment, dataEncipherment", MAIL_AND_CLIENT],
 }
 KU_RSA, KU_EC = "keyUsage = critical, keyEncipherment, dataEncipherment", "keyUsage = critical, keyAgreement"
+DUAL_USE = "keyUsage = critical, keyEncipherment, digitalSignature"
 
 
 #: An ML-DSA key is refused by its type where the library knows it, and as unreadable where it does not: both before
@@ -514,7 +515,10 @@ REFUSED = [
     ),
     Row("marked, nothing declared", "UnknownUsageRefused", bound("rsa", "dataEncipherment")),
     Row("marked as signing", "SigningUsageRefused", marked("rsa", "03020080", KU_RSA)),
-    Row("marked as both", "UsageConflictRefused", marked("rsa", "03020090", KU_RSA)),
+    Row("marked for everything, user vouches", "DeclaredUsageOnlyRefused", marked("rsa", "03020090", accept=True)),
+    Row("marked for everything, dual use", "SigningCertificateRefused", marked("rsa", "03020090", DUAL_USE)),
+    Row("marked for nonRepudiation too", "UsageConflictRefused", marked("rsa", "030200d0", KU_RSA)),
+    Row("marked for keyCertSign too", "UsageConflictRefused", marked("rsa", "03020094", KU_RSA)),
 ]
 
 ACCEPTED = [
@@ -522,6 +526,8 @@ ACCEPTED = [
     Row("bound and declared", KA, bound("ec", KA, KA)),
     Row("another program's mark, certificate found", KT, marked("rsa", "03020410", KU_RSA)),
     Row("another program's mark, user vouches", KT, marked("rsa", "03020410", accept=True)),
+    Row("marked for everything, certificate found", KT, marked("rsa", "03020090", KU_RSA)),
+    Row("marked for everything, ec", KA, marked("ec", "03020090", KU_EC)),
     Row("x25519 without anything", KA, key_of("x25519")),
     Row("x448, declared", KA, key_of("x448", KA)),
     Row("declared, certificate named", KT, rsa(KU_RSA)),

@@ -183,6 +183,14 @@ def test_what_anybody_can_make_alarms_and_freezes_nothing(audit, vault, evidence
     assert not audit({"web1": host}, trust_anchors=[_PEM])["changed"], "an alarm is written once"
 
 
+@pytest.mark.parametrize("derives", [False, True])
+def test_a_token_that_allows_everything_raises_no_alarm(audit, vault, derives):
+    key, host = made.new_key(), made.Host()
+    host.receipts.append(archive(vault, key))
+    host.key("pkcs11:object=mail", key, usage="signature", token={"attributes": {"sign": True, "derive": derives}})
+    assert ("KL011" in [row[0] for row in list_findings(audit({"web1": host}))]) is not derives
+
+
 @pytest.mark.parametrize("other", [False, True])
 def test_a_certificate_for_efs_alone_is_no_evidence(audit, vault, other):
     """Windows makes them without a key usage, and signs them with the key itself."""

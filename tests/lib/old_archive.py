@@ -1,0 +1,161 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A company's old key archive: PKCS#12 files that openssl writes, and their list."""
+
+from __future__ import annotations
+
+import csv
+import datetime
+import hashlib
+import secrets
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from asn1crypto import core, keys
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from made_keys import rsa_key
+from story import Scene, openssl
+
+ENCRYPTS, SIGNS = ("key_encipherment",), ("digital_signature",)
+DUAL_USE = (*ENCRYPTS, *SIGNS)
+#: What programs write, or wrote.
+SCHEMES = {
+    "OpenSSL 3": (),
+    "Windows 10": ("-certpbe", "AES-256-CBC", "-keypbe", "AES-256-CBC", "-macalg", "sha256", "-iter", "2000"),
+    "Windows, triple DES": ("-certpbe", "PBE-SHA1-3DES", "-keypbe", "PBE-SHA1-3DES", "-macalg", "sha1"),
+    "OpenSSL 1, Java 8": ("-legacy", "-certpbe", "PBE-SHA1-RC2-40", "-keypbe", "PBE-SHA1-3DES"),
+}
+_BITS = (
+    *("digital_signature", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement"),
+    *("key_cert_sign", "crl_sign", "encipher_only", "decipher_only"),
+)
+_CA = ec.generate_private_key(ec.SECP256R1())
+_PEM = serialization.Encoding.PEM
+
+
+@dataclass(frozen=True)
+class Key:
+    """A private key in PEM, and its public key."""
+
+    pem: bytes = field(repr=False)
+    public_key: bytes
+
+    @property
+    def key_id(self) -> str:
+        return hashlib.sha256(self.public_key).hexdigest()
+
+
+def make_key(bits: int = 2048) -> Key:
+    pem = rsa_key(bits)
+    return Key(pem, openssl("pkey", "-pubout", "-outform", "DER", stdin=pem))
+
+
+def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName, subject: str = "CN=Someone") -> bytes:
+    """A certificate in PEM that has expired, as most in an old archive have."""
+    start = datetime.datetime(2015, 1, 1, tzinfo=datetime.timezone.utc)
+    public_key = serialization.load_der_public_key(key.public_key)
+    issuer, own = x509.Name.from_rfc4514_string("CN=Old CA"), x509.Name.from_rfc4514_string(subject)
+    builder = x509.CertificateBuilder(issuer, own, public_key, x509.random_serial_number(), start, start.replace(2017))
+    builder = builder.add_extension(x509.KeyUsage(**{bit: bit in bits for bit in _BITS}), critical=True)
+    if names:
+        builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
+    return builder.sign(_CA, hashes.SHA256()).public_bytes(_PEM)
+
+
+def mark(key: Key, bits: str) -> bytes:
+    """The key's DER with a keyUsage attribute as Windows writes it; ``bits`` is one byte in hex."""
+    info = keys.PrivateKeyInfo.load(openssl("pkcs8", "-topk8", "-nocrypt", "-outform", "DER", stdin=key.pem))
+    attributes = bytes.fromhex(f"a00d300b0603551d0f3104030200{bits}")
+    return core.Sequence(contents=info.contents + attributes).dump()
+
+
+@dataclass
+class Archive:
+    """A directory of files, and the rows of its list."""
+
+    directory: Path
+    rows: list[list[str]] = field(default_factory=list)
+
+    def add(
+        self,
+        name: str,
+        key: Key | None,
+        certificate: bytes,
+        *options: str,
+        owner: str = "",
+        password: str | None = None,
+    ) -> Path:
+        """A new file with its row. Without a key it has the certificate alone."""
+        path = self.directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        password = secrets.token_urlsafe(12) if password is None else password
+        source = self.directory.with_name("source.pem")
+        source.write_bytes((key.pem if key else b"") + certificate)
+        parts = (*(() if key else ("-nokeys",)), *(() if certificate else ("-nocerts",)))
+        openssl("pkcs12", "-export", "-in", source, "-passout", f"pass:{password}", "-out", path, *parts, *options)
+        source.unlink()
+        self.rows.append([name, owner, password])
+        return path
+
+    def write_list(self) -> Path:
+        """The list as Excel saves "CSV UTF-8", outside the directory."""
+        path = self.directory.with_name(f"{self.directory.name}.csv")
+        path.touch(0o600)
+        with path.open("w", newline="", encoding="utf-8-sig") as file:
+            csv.writer(file).writerows([["file", "owner", "password"], *self.rows])
+        return path
+
+
+@dataclass(frozen=True)
+class Expected:
+    """What the report must say of one file."""
+
+    state: str
+    owner: str
+    key_id: str
+
+
+def fill(archive: Archive, owners: int) -> dict[str, Expected]:
+    """Two files for each owner. Of every twenty, two are dual-use and one has a wrong password in the list."""
+    expected, schemes = {}, list(SCHEMES.values())
+    for number in range(2 * owners):
+        key, owner, name = make_key(), f"user{number // 2}@example.com", f"user{number // 2}-{2015 + number % 2}.pfx"
+        state = {7: "dual-use", 12: "dual-use", 19: "failed"}.get(number % 20, "archived")
+        certificate = certify(key, DUAL_USE if state == "dual-use" else ENCRYPTS, x509.RFC822Name(owner))
+        archive.add(name, key, certificate, *schemes[number % len(schemes)], owner=owner if number % 3 else "")
+        if state == "failed":
+            archive.rows[-1][2] = secrets.token_urlsafe(12)
+        expected[name] = Expected(state, owner, key.key_id)
+    return expected
+
+
+def read_report(path: Path) -> list[dict[str, str]]:
+    with path.open(newline="", encoding="utf-8-sig") as file:
+        return list(csv.DictReader(file))
+
+
+def check_report(path: Path, expected: dict[str, Expected]) -> None:
+    """Each file has one row, with its state, and unless it failed, with its owner and key."""
+    rows = read_report(path)
+    assert [row["file"] for row in rows] == list(expected)
+    for row in rows:
+        wanted = expected[row["file"]]
+        known = Expected("failed", "", "") if wanted.state == "failed" else wanted
+        assert Expected(row["state"], row["owner"], row["key_id"]) == known
+
+
+def recover_history(scene: Scene, owner: str) -> set[str]:
+    """Recover all keys of an owner; returns the IDs that openssl finds in the recovered files."""
+    host = scene.machine("recovery")
+    request_id = host.run("recovery_request", key_owner=owner, reason="a test", **scene.requester(host))["request_id"]
+    for agent in scene.agents[:2]:
+        agent.approve(scene.vault_path, request_id, owner)
+    host.run("key_recovery", request_id=request_id, into={"folder": str(host.folder / "back")})
+    public_keys = (
+        openssl("pkey", "-in", path, "-pubout", "-outform", "DER") for path in host.folder.glob("back/*.key")
+    )
+    return {hashlib.sha256(public_key).hexdigest() for public_key in public_keys}
