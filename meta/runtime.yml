@@ -36,6 +36,7 @@ action_groups:
     - requester_certificate
     - key_archive
     - key_archive_info
+    - key_import
     - key_export
     - key_export_info
     - recovery_request
@@ -75,6 +76,7 @@ action_groups:
     - key_certificate
     - key_archive
     - key_archive_info
+    - key_import
     - key_export
     - recovery_request
     - recovery_approval

@@ -127,6 +127,10 @@ class KeyLost(KeyNotFound):
     """There is no key at this reference, and the vault has the archive of the one that belongs there."""
 
 
+class ImportIncomplete(HostError):
+    """An import has done what it could, but a file or key could not be imported, or an archived key may sign."""
+
+
 class AnsibleNotKnown(HostError):
     """This ansible-core hands on what hosts return in a way that cannot be filtered, so nothing of it is used."""
 

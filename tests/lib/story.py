@@ -124,7 +124,7 @@ class Machine:
             return HostReply(outcome.changed, results, back, raw)
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
-        makes = module in ("private_key", "key_archive", "provisioned_keys")
+        makes = module in ("private_key", "key_archive", "key_import", "provisioned_keys")
         vault = (
             open_vault(params["vault"], check_mode, makes, module == "key_rotation_info") if params["vault"] else None
         )

@@ -70,6 +70,7 @@ def search(
     exported: Iterable[str] = (),
     opened: frozenset[str] = frozenset(),
     max_files: int = MAX_FILES,
+    skipped: frozenset[str] = frozenset(),
 ) -> Findings:
     """Look into every regular file of the folders, each folder and file once.
 
@@ -79,6 +80,7 @@ def search(
         exported: SHA-256 of files that were written here and hide nothing; asked for when there is need.
         opened: as in ``Findings``.
         max_files: over all folders.
+        skipped: paths, in real folders, of files that the caller reads itself.
 
     Raises:
         OptionError: one of ``folders`` is none, or cannot be looked at to its end: what was asked for is an error.
@@ -88,7 +90,8 @@ def search(
     gathering = _Gathering({os.path.realpath(folder) for folder in own}, opened)
     named = {os.path.realpath(folder) for folder in folders}
     bounds = folder_walk.Bounds(max_files=max_files, too_many=f"there are more than {max_files} files")
-    walk = folder_walk.Walk(bounds, lambda head, name: True, every_name=True)
+    excludes = (lambda folder, name: os.path.join(folder, name) in skipped) if skipped else None
+    walk = folder_walk.Walk(bounds, lambda head, name: True, every_name=True, excludes=excludes)
     for step in walk.run(sorted(gathering.own), sorted(named)):
         if isinstance(step, folder_walk.File):
             gathering.look_at(step)

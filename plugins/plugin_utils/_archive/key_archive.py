@@ -71,8 +71,12 @@ CHUNK = 256
 _HEADS = 1000
 
 
-def run(task: ControllerTask) -> dict:
-    """The whole process; returns the task's result."""
+def run(task: ControllerTask, owners: Mapping[str, str] | None = None) -> dict:
+    """The whole process; returns the task's result.
+
+    Args:
+        owners: by key ID, instead of the option ``key_owner``; for key_import, which reports refusals itself.
+    """
     params = task.params
     refuse_blanks([params["key_owner"]], "key_owner")  # keys that have such an owner can still be asked for
     groups, recipients, without_layer = read_groups(params)
@@ -80,7 +84,7 @@ def run(task: ControllerTask) -> dict:
     with task.log.refusals_recorded("archive", []):
         _check_policy(task, params["keys"], groups, without_layer)
         reply = task.call("facts", {"belongs": sorted(expected.named)})  # 1
-        _check_not_an_agents(reply.results, groups)
+        check_not_an_agents(reply.results, groups)
         advice = _check_policy(task, reply.results, groups, without_layer)
     known = keys_in_vault.read(task.vault, [row["key_id"] for row in reply.results if row["key_id"]])  # 2
     warnings = [
@@ -92,7 +96,7 @@ def run(task: ControllerTask) -> dict:
 
     certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
     terms = Terms(params["key_owner"], groups, _make_policy_check(task))
-    decisions = decide(reply.results, certificates, known, terms)
+    decisions = decide(reply.results, certificates, known, terms, owners)
     warnings += [problem.warning for problem in list_unsound(decisions, known)]
 
     refused = [decision for decision in decisions if decision.state == "refused"]
@@ -100,7 +104,7 @@ def run(task: ControllerTask) -> dict:
         _report(task, refused, _note(warnings))
         if params["on_refusal"] == "fail":
             return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
-        warnings.append(archive_results.describe_skipped(refused))
+        warnings += [] if owners else [archive_results.describe_skipped(refused)]
     wanted = to_seal(decisions)
     if wanted:
         event_log.require_open(task.vault)
@@ -144,7 +148,8 @@ def _store_keys(
     with task.log.refusals_recorded("archive", [item.key_id for item in chunk]):
         items = [task.params["keys"][item.index] for item in chunk]
         reply = task.call("seal", {"challenges": challenges, "opened": opened}, keys=items)  # 3
-        sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected, task.params["key_owner"], groups)
+        owners = {item.key_id: item.key_owner for item in chunk}
+        sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected, owners, groups)
     objects = {path: content for key in sealed.values() for path, content in new_archives.objects_of(key).items()}
     task.vault.create(stored_shares.add_layers(objects, recipients))  # 4
     written = records.add_many(task.vault, new_archives.make_records(task.host, items, chunk, sealed))
@@ -219,7 +224,7 @@ def _find_lost_heads(vault: Vault, heads: list[list]) -> list[str]:
     ]
 
 
-def _check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> None:
+def check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError for an agent's own key: the agent, or a lost key, would be needed to open it again."""
     for group, agent in [(every, member) for every in groups for member in every.agents]:
         kinds = {agent.agent_id: "encryption", agent.signer_id: "signing"}

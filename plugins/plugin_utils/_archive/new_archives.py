@@ -30,14 +30,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
 
 
 def read_sealed_keys(
-    relayed: Mapping[str, dict], answers: Mapping[str, str], key_owner: str, groups: tuple[RecoveryGroup, ...]
+    relayed: Mapping[str, dict],
+    answers: Mapping[str, str],
+    owners: Mapping[str, str],
+    groups: tuple[RecoveryGroup, ...],
 ) -> dict[str, SealedKey]:
     """By key ID what the host has sealed; raises unless it gave these answers to the possession challenges."""
     if set(relayed) != set(answers):
         raise RecordMismatch("the host did not seal what it was asked to: run again")
     for key_id, item in relayed.items():
         possession.check_answer(answers[key_id], item["possession"])
-    return {key_id: _read_sealed_key(item, key_owner, groups) for key_id, item in relayed.items()}
+    return {key_id: _read_sealed_key(item, owners[key_id], groups) for key_id, item in relayed.items()}
 
 
 def _read_sealed_key(relayed: dict, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import SealedKey
@@ -50,17 +51,22 @@ def _seal_keys(task: HostTask, on_tokens: Any) -> dict[str, dict]:
         if reference.is_token(key.item["key"]):
             sealed[key_id] = _encode(*on_tokens.seal(key.item, str(key.usage), owned, challenges[key_id]))
         else:
-            sealed[key_id] = _encode(*_seal_file(key, files, owned, challenges[key_id]))
+            sealed[key_id] = _seal_file(key, files, owned, challenges[key_id])
     return sealed
 
 
-def _seal_file(examined: Examined, files: KeyReader, owned: tuple, challenge: dict) -> tuple[SealedKey, str]:
+def _seal_file(examined: Examined, files: KeyReader, owned: tuple, challenge: dict) -> dict:
     item, evidence = examined.item, examined.evidence
     key, private_key = files.load_sound(item["key"], item["passphrase"])
     if evidence is None or key.facts.key_id != evidence.facts.key_id:
         raise StateError(f"{item['key']} was replaced while it was being archived: run again")
+    return seal_loaded(key, private_key, str(examined.usage), owned, challenge)
+
+
+def seal_loaded(key: PrivateKey, private_key: object, usage: str, owned: tuple, challenge: dict) -> dict:
+    """An item of ``sealed``, for an eligible key that was fully checked; ``owned`` is its owner and the groups."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
-    return seal(key, str(examined.usage), *owned), answer
+    return _encode(seal(key, usage, *owned), answer)
 
 
 def _encode(key: SealedKey, answer: str) -> dict:

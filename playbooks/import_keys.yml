@@ -1,0 +1,56 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Archive the encryption keys in a directory of PKCS#12 files (docs/windows.md). Try it with --check first:
+#   ansible-playbook -i inventory keyops.lifecycle.import_keys -e keyops_host=office1 \
+#     -e keyops_import_dir=/srv/old-archive -e keyops_import_list=/root/passwords.csv
+- name: See which host it is about
+  hosts: localhost
+  connection: local
+  gather_facts: false
+  tasks:
+    - name: Fail when no host is named, or an unknown one
+      ansible.builtin.import_tasks: tasks/known_host.yml
+
+- name: Import keys
+  hosts: "{{ keyops_host | default('localhost') }}"
+  gather_facts: false
+  tasks:
+    - name: Check the inventory
+      keyops.lifecycle.inventory_check:
+        strict: "{{ keyops_strict | default(false) }}"
+
+    - name: Require the directory, the list, the vault and the recovery groups
+      ansible.builtin.assert:
+        that: __keyops_missing | length == 0
+        fail_msg: "Set {{ __keyops_missing | join(', ') }} (docs/windows.md)."
+        quiet: true
+      vars:
+        __keyops_missing: >-
+          {{ ['keyops_import_dir', 'keyops_import_list', 'keyops_vault', 'keyops_recovery_groups']
+             | reject('in', query('ansible.builtin.varnames', '^keyops_')) | list }}
+
+    - name: Import
+      keyops.lifecycle.key_import:
+        path: "{{ keyops_import_dir }}"
+        list: "{{ keyops_import_list }}"
+        report: >-
+          {{ [lookup('ansible.builtin.env', 'PWD'), keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv') | expanduser]
+             | path_join }}
+        recovery_groups: "{{ keyops_recovery_groups }}"
+        minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
+        vault: "{{ keyops_vault }}"
+        policy: "{{ keyops_policy | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: __keyops_imported
+      failed_when: __keyops_imported is failed and __keyops_imported.error_class | default('') != 'ImportIncomplete'
+
+    - name: Summarize
+      ansible.builtin.debug:
+        msg: "{{ __keyops_imported.lines }}"
+
+    - name: Fail if the import is incomplete
+      ansible.builtin.fail:
+        msg: "{{ __keyops_imported.msg }}"
+      when: __keyops_imported.error_class is defined

@@ -1,0 +1,20 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_import."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.key_import import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_import import run
+
+
+class ActionModule(LifecycleAction):
+    """Import a directory of PKCS#12 files."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    vault_required = True
+    may_make_vault = True

@@ -1,0 +1,109 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Archive the encryption keys in a directory of PKCS#12 files, for many owners."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: key_import
+short_description: Archive the encryption keys in a directory of PKCS#12 files, for many owners
+version_added: 0.1.0
+description:
+  - Archives every key in the listed files as M(keyops.lifecycle.key_archive) does, with the usage that its certificates
+    allow. The certificates in all files of the directory are evidence about every key.
+  - Keys that may sign are not archived, and do not fail the task. Keep the old archive for those that also decrypt.
+  - A listed file that cannot be read blocks no other, and fails the task at the end. So does an alarm.
+  - The passwords are read on the host, and never reach the controller. No file in the directory is changed.
+  - See the collection's C(docs/windows.md).
+options:
+  path:
+    description:
+      - The directory on the host, with all directories below it.
+      - Every PKCS#12 file in it must be in O(list), because it may show that another file's key signs.
+    type: path
+    required: true
+  list:
+    description:
+      - A CSV file on the host with the columns C(file), C(owner) and C(password). The path may be relative to O(path).
+      - Without an owner, the e-mail address or UPN in the key's certificate is used, in lower case.
+    type: path
+    required: true
+  report:
+    description: A CSV file on the controller that gets a row for each key. It is not written in check mode.
+    type: path
+extends_documentation_fragment:
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.recovery_groups
+  - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes.no_diff
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.key_archive
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Import an old key archive
+  keyops.lifecycle.key_import:
+    path: /srv/old-archive
+    list: /root/passwords.csv
+    report: import.csv
+    vault: "{{ keyops_vault }}"
+    recovery_groups: "{{ keyops_recovery_groups }}"
+"""
+
+RETURN = r"""
+counts:
+  description:
+    - The number of keys or files in each state of the report. A key that is in several files counts once.
+    - Also C(files) in the list, C(owners) of archived keys, and keys that are C(new) in the vault.
+  returned: success, and with the error class C(ImportIncomplete)
+  type: dict
+  sample:
+    {files: 9, owners: 4, new: 6, archived: 6, dual_use: 2, signing: 0, refused: 0, alarm: 0, failed: 1, skipped: 0}
+lines:
+  description: A summary to show, which names the first files that need attention.
+  returned: success, and with the error class C(ImportIncomplete)
+  type: list
+  elements: str
+report:
+  description: The absolute path of the report; null if none was written.
+  returned: success, and with the error class C(ImportIncomplete)
+  type: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+  sample: ImportIncomplete
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.RECOVERY_GROUPS,
+    **_options.STATE_DIR,
+    **_options.POLICY,
+    "path": {"type": "path", "required": True},
+    "list": {"type": "path", "required": True},
+    "report": {"type": "path"},
+}
+
+
+def main() -> None:
+    """Run the flow."""
+    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import key_import
+
+    run_module(ARGUMENT_SPEC, key_import.run)
+
+
+if __name__ == "__main__":
+    main()
