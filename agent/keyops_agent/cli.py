@@ -156,6 +156,7 @@ def _converse(
     with KeyRing() as ring:
         if decline:
             say(f"You decline to {STEPS[letter.step.name].replace('their', 'your')}.")
+            say("This does not withdraw an approval that you have sent. If you have sent one, call the officer.")
             dialogue.unlock(own, ring)
             return answering.sign_answer(own, ring.keys["signing_key"], letter, DECLINED, decline, {}), ""
         question = read_question(vault, letter)
@@ -248,7 +249,7 @@ def passphrase(chosen: Path | None) -> None:
     own = _choose_directory(chosen)
     if not own.key_files:
         raise OptionError("all your keys are on a card; change its PIN with the card's own tool")
-    passphrases.change(own, dialogue.ask_passphrase(own), dialogue.ask_new_passphrase())
+    passphrases.change(own, dialogue.ask_right_passphrase(own), dialogue.ask_new_passphrase())
     say(f"The passphrase of {len(own.key_files)} key file(s) is changed. Backups keep the old one.")
 
 

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from keyops_agent.directory import AgentDirectory, needs_pin
 
 _TRIES, _SHORTEST, _LONGEST_LINE = 3, 8, 1000
+_FORGOTTEN = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
 
 
 def say(*lines: str) -> None:
@@ -59,8 +60,8 @@ def require_code(caller: str, digest: str) -> None:
         if typed == spoken_code.write(digest):
             return
         raise RequestMismatch(
-            f"this letter does not match the code from {caller}. It is an old one, or it was tampered with. Nothing "
-            "was signed; tell the officer"
+            f"this letter does not match the code from {caller}. That is somebody else's code, or the letter is old "
+            "or was tampered with. Nothing was signed; ask again, or tell the officer"
         )
     raise RequestMismatch("no valid code was typed; nothing was signed")
 
@@ -96,6 +97,19 @@ def ask_passphrase(own: AgentDirectory) -> str | None:
     return None
 
 
+def ask_right_passphrase(own: AgentDirectory) -> str | None:
+    """One that decrypts the first key file."""
+    for _try in range(_TRIES):
+        typed = ask_passphrase(own)
+        try:
+            key_file.read_parts(_files.read_file(own.key_files[0]), typed)
+        except WrongPassphrase:
+            say("Wrong passphrase.")
+        else:
+            return typed
+    raise WrongPassphrase(_FORGOTTEN)
+
+
 def unlock(own: AgentDirectory, ring: KeyRing) -> dict:
     """The options for the agent's keys, with the signing key and all keys on a card open in the ring."""
     pin = ask_pin(own)
@@ -107,7 +121,7 @@ def unlock(own: AgentDirectory, ring: KeyRing) -> dict:
                 return options
         except WrongPassphrase:
             say("Wrong passphrase.")
-    raise WrongPassphrase("the passphrase is wrong. If you have forgotten it, the officer must report you as lost")
+    raise WrongPassphrase(_FORGOTTEN)
 
 
 @contextmanager
@@ -119,7 +133,7 @@ def counting() -> Iterator[Callable[[int], None]]:
         nonlocal total
         total += count
         if is_terminal:
-            click.echo(f"\rWorking: {total} share(s)", nl=False, err=True)
+            click.echo(f"\rWorking: {total} share(s)" if total else "\rWorking", nl=False, err=True)
 
     add(0)
     try:

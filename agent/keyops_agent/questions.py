@@ -39,7 +39,8 @@ _DECISIONS = {
     "destroy": "DESTROY the archive of {keys}. Nobody can recover them afterwards",
     "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
     "protect": "destroy the shares of {keys} that lack the post-quantum layer. Those with it remain",
-    "retire": "destroy the replaced shares of {keys}. Only today's agents can then recover them from this vault",
+    "retire": "destroy the replaced shares of {keys}. Today's agents keep theirs, and only they can then recover the "
+    "keys from this vault",
 }
 
 
@@ -63,11 +64,16 @@ def _list(texts: Iterable[str]) -> str:
     return ", ".join(distinct[:_SHOWN]) + (f" and {len(distinct) - _SHOWN} more" if distinct[_SHOWN:] else "")
 
 
+def _name_requester(certificate: bytes) -> str:
+    subject = request_statement.describe_requester(certificate)["subject"]
+    return f'"{subject.removeprefix("CN=")}"'
+
+
 def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
     request = stored_requests.read_verified(vault, step.subject_id)
     request_statement.require_open(request, times.now())
     valid = list(chain.from_iterable(records.read_valid(vault, request.key_ids).values()))
-    requester = request_statement.describe_requester(request.requester_certificate)["subject"]
+    requester = _name_requester(request.requester_certificate)
     lines = [
         f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
         f"Reason: {request.reason}",
@@ -85,19 +91,23 @@ def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
 def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
     decision, about = decisions.read(vault, step.subject_id), decision_approval.About("")
     decision_statement.require_open(decision)
+    keys: list[str] = []
     for page in decisions.read_targets(vault, decision):
-        about.add(vault, page, decision.purpose)
+        present = about.add(vault, page, decision.purpose)
+        keys += [f"{own[-1].host}:{own[-1].place} ({key_id[:16]})" for key_id, own in present.items()]
     shown = about.show()
-    requester = request_statement.describe_requester(decision.requester_certificate)["subject"]
+    caller = "the officer" if decision.purpose in SHARE_PURPOSES else "the requester"
+    requester = _name_requester(decision.requester_certificate) if caller == "the requester" else "The officer"
     lines = [
         f"{requester} asks to {_DECISIONS[decision.purpose].format(keys=count_keys(shown['key_count']))}.",
         f"Reason: {decision.reason}",
         f"Key owners: {_list(row['key_owner'] for row in shown['key_owners'])}",
+        f"Keys: {_list(keys)}",
         *([f"Holds: {_list(row['reason'] for row in shown['holds'])}"] if shown["holds"] else []),
         *([f"Old shares of: {_list(row['name'] for row in shown['former_agents'])}"] if shown["former_agents"] else []),
-        "It takes effect once a quorum has approved. Old backups are not affected.",
+        "It takes effect once a quorum has approved.",
+        *(["Old backups are not affected."] if decision.purpose != "lift_hold" else []),
     ]
-    caller = "the officer" if decision.purpose in SHARE_PURPOSES else "the requester"
     return Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
 
 

@@ -79,7 +79,7 @@ def test_a_damaged_key_fails_the_check_and_keeps_all_passphrases(own, name):
 def test_a_new_passphrase(own):
     parts = {name: key_file.read_parts(content, OLD) for name, content in read_files(own).items()}
     assert run(own, "passphrase", typed=["wrong", NEW, NEW]).exit_code == 1
-    assert run(own, "passphrase", typed=[OLD, NEW, NEW]).exit_code == 0
+    assert run(own, "passphrase", typed=["wrong", OLD, NEW, NEW]).exit_code == 0
     assert {name: key_file.read_parts(content, NEW) for name, content in read_files(own).items()} == parts
     story.openssl("pkey", "-in", own / "signing.key", "-passin", "stdin", "-noout", stdin=NEW.encode())
 

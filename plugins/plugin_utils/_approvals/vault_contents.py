@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
     destroyed_archives,
     freezes,
     records,
@@ -59,9 +60,9 @@ def read(vault: Vault, request_id: str, key_ids: list[str], for_agent: str | Non
         key_id: freezes.list_usable(series, frozen.get(key_id)) or freezes.list_usable(series, None)
         for key_id, series in walked.items()
     }
-    approvals = _read_approvals(
-        vault, request_id, {key_id: freezes.agents_of(revisions) for key_id, revisions in usable.items()}
-    )
+    retired = {} if for_agent else _find_retired(vault, walked)
+    voters = {key_id: freezes.agents_of(revisions) - retired.get(key_id, set()) for key_id, revisions in usable.items()}
+    approvals = _read_approvals(vault, request_id, voters)
     shares = read_shares(vault, usable, for_agent) if for_agent else {}
     sealed = {} if for_agent else _read_sealed_keys(vault, usable)
     # A restored backup may bring back a destroyed key together with an open request for it.
@@ -77,6 +78,26 @@ def read(vault: Vault, request_id: str, key_ids: list[str], for_agent: str | Non
         for key_id, revisions in usable.items()
     }
     return VaultContents(contents, walked)
+
+
+def _find_retired(vault: Vault, walked: Walked) -> dict[str, set[str]]:
+    """By key ID, the former agents whose shares were destroyed. What they approved before is not relayed."""
+    valid = {key_id: records.list_valid(series) for key_id, series in walked.items()}
+    superseded = current_revisions.find_superseded(vault, valid)
+    former: dict[tuple[str, str], set[str]] = {}
+    for key_id, revisions in valid.items():
+        present = freezes.agents_of([item for item in revisions if item.number not in superseded[key_id]])
+        for agent in (agent for agent in records.list_agents(revisions) if agent.agent_id not in present):
+            former.setdefault((key_id, agent.agent_id), set()).add(paths.share(agent.agent_id, agent.share))
+    try:
+        stored = stored_shares.find(vault, set[str]().union(*former.values())) if former else frozenset()
+    except VaultForbidden:
+        return {}  # the warning about a former quorum remains
+    retired: dict[str, set[str]] = {}
+    for (key_id, agent_id), shares in former.items():
+        if stored.isdisjoint(shares):
+            retired.setdefault(key_id, set()).add(agent_id)
+    return retired
 
 
 def read_for_agent(vault: Vault, wanted: Sound, agent: str) -> dict[str, dict]:

@@ -48,6 +48,7 @@ class Agenda:
         old_shares: set once its heirs have proven their keys; is_approved: its decision has a quorum.
         codes: by digest, what the officer reads out to the agents.
         problems: what no letter can solve, each with its remedy.
+        remarks: what the officer should know, and need not act on.
     """
 
     wanted: Wanted = field(default_factory=dict)
@@ -57,6 +58,7 @@ class Agenda:
     is_approved: bool = False
     codes: dict[str, str] = field(default_factory=dict)
     problems: list[str] = field(default_factory=list)
+    remarks: list[str] = field(default_factory=list)
 
 
 def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step]) -> Agenda:
@@ -105,7 +107,8 @@ class _Reader:
     def add_changes(self) -> bool:
         differences = change_plan.find_differences(self._groups, self._present)
         changes, problems = change_plan.plan(differences, self._survey.roster)
-        self.agenda.problems += problems
+        unlisted, self.agenda.remarks = change_plan.explain_unlisted(self._groups, self._present)
+        self.agenda.problems += [*problems, *unlisted]
         for change in changes:
             self.agenda.plan.append(change.describe())
             if change.is_next and not Rounds(self._vault, change, self._valid, self.agenda.wanted).ask_next():
@@ -120,13 +123,27 @@ class _Reader:
         found = activity.read_activity(self._vault, self._survey, activity.read_events(self._vault))
         for row in (row for row in found.requests if row["possible"]):
             key_ids = stored_requests.read_verified(self._vault, row["id"]).key_ids
-            self._add_vote(row, "approve", key_ids, f"Recovery request {row['id'][:8]} for {row['host']}", "recover")
+            self._add_vote(
+                row,
+                "approve",
+                key_ids,
+                f"Recovery request {row['id'][:8]} for {row['host']}",
+                f"recover -e keyops_host={row['host']} -e keyops_request_id={row['id']}",
+            )
         for row in (row for row in found.decisions if row["possible"] and row["purpose"] not in retirement.REASONS):
-            self._add_vote(row, "decide", self._list_targets(row["id"]), f"Decision {row['id'][:8]}", "decide")
+            self._add_vote(
+                row,
+                "decide",
+                self._list_targets(row["id"]),
+                f"Decision {row['id'][:8]}",
+                f"decide -e keyops_purpose={row['purpose']} -e keyops_decision_id={row['id']}",
+            )
 
     def _add_vote(self, row: Mapping, step: str, key_ids: Sequence[str], what: str, playbook: str) -> None:
         state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
-        self.agenda.plan.append(f"{what} {state if row['needed'] else f'is approved: run the playbook {playbook}'}.")
+        self.agenda.plan.append(
+            f"{what} {state}." if row["needed"] else f"{what} is approved. Run the playbook {playbook}"
+        )
         for agent, today in self._list_voters(key_ids):
             if today.name in row["awaited"]:
                 want(self.agenda.wanted, agent, Step(step, row["id"]), key_ids)

@@ -104,7 +104,8 @@ def _find_parts(kind: str, content: bytes) -> list[Part]:
     if not blocks and f"ENDKEYOPS{kind}".encode() not in before:
         other = REPLY if kind == LETTER else LETTER
         found = f"a {other.lower()}, " if f"BEGINKEYOPS{other}".encode() in before else ""
-        raise FormatError(f"it is {found}not a {kind.lower()}")
+        older = "; files ending in .request and .approval are for the playbooks approve and recover"
+        raise FormatError(f"it is {found}not a {kind.lower()}{'' if found else older}")
     return [_decode(block.partition(f"ENDKEYOPS{kind}".encode())[0]) for block in blocks or [b""]]
 
 

@@ -101,7 +101,8 @@ class AgentChange:
         if self.leaving and not self.helpers:
             return f"{about}: {self.leaving.name} hands over, then {receiver} takes over."
         recipient, *others = (agent.name for agent in self.helpers)
-        first = f"{old.threshold - 1} of {', '.join(others)} release shares, " if old.threshold > 1 else ""
+        some = "" if old.threshold > len(others) else f"{old.threshold - 1} of "
+        first = f"shares come from {some}{', '.join(others)}, " if old.threshold > 1 else ""
         if self.leaving:
             rounds = f"{recipient} (recipient) restores the lost ones, then {receiver} takes over"
             return f"{about}: {self.leaving.name} is lost; {first}{rounds}."
@@ -110,7 +111,7 @@ class AgentChange:
 
 
 def find_differences(desired: Mapping[str, DesiredGroup], present: Sound) -> list[Difference]:
-    """Compare the revisions in use with the inventory. Groups that it does not have are left alone."""
+    """Compare the revisions in use with the inventory. For groups that it lacks, see ``explain_unlisted``."""
     found: dict[tuple, Difference] = {}
     for key_id, revisions in present.items():
         groups = [item for item in handovers.list_groups({key_id: revisions}) if item[1].name in desired]
@@ -122,6 +123,31 @@ def find_differences(desired: Mapping[str, DesiredGroup], present: Sound) -> lis
             difference.places.add(place)
             difference.is_archived_again &= any(other[2] == group.name for other in current)
     return [found[shape] for shape in sorted(found)]
+
+
+def explain_unlisted(desired: Mapping[str, DesiredGroup], present: Sound) -> tuple[list[str], list[str]]:
+    """Problems and remarks about groups in use whose names the inventory lacks.
+
+    A group that was dropped from keys that have others is a remark. One that was renamed is a problem, unless the
+    name is all that has changed.
+    """
+    found: dict[tuple[str, bool], set[str]] = {}
+    for revision in (revision for revisions in present.values() for revision in revisions):
+        names = {group.name for group in revision.groups}
+        others = [each for name, each in desired.items() if name not in names]
+        for group in (group for group in revision.groups if group.name not in desired):
+            if not any(each.matches(group) for each in others):
+                is_renamed = names.isdisjoint(desired) or any(any(map(each.has, group.agents)) for each in others)
+                text = f"{group.name} ({group.threshold} of {', '.join(sorted(one.name for one in group.agents))})"
+                found.setdefault((text, is_renamed), set()).add(revision.key_id)
+    problems, remarks = [], []
+    for (text, is_renamed), key_ids in sorted(found.items()):
+        fact = f"The group {text} can decrypt {count_keys(len(key_ids))}, and the inventory has no group of that name."
+        if is_renamed:
+            problems.append(f"{fact} Undo the renaming, or list it again with today's agents, who then take it over.")
+        else:
+            remarks.append(f"{fact} Its shares stay.")
+    return problems, remarks
 
 
 def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentChange], list[str]]:
@@ -143,14 +169,33 @@ def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentC
     for each, paired in zip(differences, pairs):
         is_paired = paired and all(len(heirs[agent.agent_id]) == 1 for agent in paired)
         planned = _plan_successions(each, paired, lost) if is_paired else _plan_resharing(each, lost)
+        _require_recipient(planned)
         changes += planned
         if not planned and not each.is_archived_again:
-            problems.append(
-                f"{each.group.name}: {len(each.places)} record(s) cannot be changed, because too many of their agents "
-                "are lost or have failed a proof. Replace lost agents in the inventory, and run the playbook archive "
-                "for keys that are still on their hosts."
-            )
+            problems.append(_explain_blocked(each, lost))
     return changes, problems
+
+
+def _explain_blocked(difference: Difference, lost: Set[str]) -> str:
+    what = f"{difference.group.name}: {len(difference.places)} record(s) cannot be changed"
+    unable = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost]
+    if unable and _choose_helpers(difference, lost):
+        return f"{what} while the group lists {', '.join(unable)}: lost, or with a failed proof. Replace them."
+    return (
+        f"{what}, because too many of their agents are lost or have failed a proof. Replace lost agents in the "
+        "inventory, and run the playbook archive for keys that are still on their hosts."
+    )
+
+
+def _require_recipient(changes: Sequence[AgentChange]) -> None:
+    """The recipient's machine could decrypt every key, so nobody stands in for the one whom the inventory names."""
+    for change in (change for change in changes if change.helpers and change.is_next):
+        chosen = change.difference.desired.option["recipient"]
+        if chosen and chosen != change.helpers[0].name:
+            raise RecoveryGroupError(
+                f"recovery_groups: group {change.difference.group.name!r}: recipient: {chosen!r} has no usable shares "
+                f"of these keys, or must be the prover; name one of {', '.join(one.name for one in change.helpers)}"
+            )
 
 
 def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
@@ -160,6 +205,15 @@ def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
     joining = {agent.name: agent for agent in desired.group.agents if agent.agent_id not in ids}
     if not desired.has_size_of(difference.group) or len(leaving) != len(joining):
         return {}
+    declared = [desired.successors[agent.name] for agent in leaving if agent.name in desired.successors]
+    if None in declared:
+        return {}
+    staying = {agent.name for agent in difference.group.agents if desired.has(agent)}
+    for wrong in (name for name in declared if name in staying or declared.count(name) > 1):
+        raise RecoveryGroupError(
+            f"recovery_groups: group {desired.group.name!r}: successors: {wrong!r} would have two shares; give each "
+            f"agent who leaves another of {', '.join(sorted(joining))}"
+        )
     paired = {}
     for agent in leaving:
         if (name := desired.successors.get(agent.name) or agent.name) in joining:
@@ -214,7 +268,8 @@ def check_names(desired: DesiredGroup, recorded: Set[str]) -> None:
         ("prover", [option["prover"]], members),
     ):
         for name in (name for name in names if name and name not in known):
-            raise RecoveryGroupError(f"{where}: {member}: {name!r} is not one of its agents{suggest(name, known)}")
+            remedy = suggest(name, known) or "; correct it, or remove it if that change is complete"
+            raise RecoveryGroupError(f"{where}: {member}: {name!r} is not one of its agents{remedy}")
     for old, new in desired.successors.items():
         if old in members and old != new:
             raise RecoveryGroupError(f"{where}: {old!r} leaves according to successors; remove them from agents")

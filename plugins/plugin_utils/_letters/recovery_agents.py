@@ -76,9 +76,10 @@ def run(task: ControllerTask) -> dict:
     work = _Round(replace(task, vault=PredictedVault(task.vault, {})) if task.check_mode else task, groups)
     if directory:
         work.take_replies(os.path.join(directory, "inbox"))
-    work.complete_changes()
-    work.add_layers()
-    work.retire()
+    if not work.has_objection:
+        work.complete_changes()
+        work.add_layers()
+        work.retire()
     return work.make_result(work.write_letters(directory), directory)
 
 
@@ -116,7 +117,7 @@ class _Round:
         self._task = task
         self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
         self._agenda = self._read()
-        self._has_new_letters = False
+        self._has_new_letters = self.has_objection = False
         self._done: list[str] = []
         self._problems: list[str] = []
         self._warnings: list[str] = []
@@ -131,10 +132,16 @@ class _Round:
     def take_replies(self, inbox: str) -> None:
         rejected: dict[str, str] = {}
         used: set[str] = set()
+        declines: list[Reply] = []
         for reply in replies.walk_inbox(self._task.vault, inbox, rejected):
-            self._done.append(f"{os.path.basename(reply.files[0])}: {self._take(reply)}.")
+            self._done.append(f"{', '.join(map(os.path.basename, reply.files))}: {self._take(reply)}.")
             used.update(reply.files)
-        self._problems += [f"{path}: {reason}. Remove this file." for path, reason in rejected.items()]
+            declines += [reply] if reply.answer.outcome == DECLINED else []
+        for reply in declines:
+            if objection := replies.explain_objection(self._task.vault, reply):
+                rejected.update(dict.fromkeys(reply.files, objection))
+                self.has_objection = True
+        self._problems += [f"{path}: {reason}. Remove it from the inbox." for path, reason in rejected.items()]
         for path in used - rejected.keys() if not self._task.check_mode else ():
             _files.remove(path)  # its shares must not outlive those in the vault
         if used:
@@ -142,10 +149,11 @@ class _Round:
 
     def _take(self, reply: Reply) -> str:
         to, step, answer = reply.sent.letter.to, reply.sent.letter.step, reply.answer
+        reason = f" ({answer.outcome}: {answer.reason})" if answer.reason else ""
         if replies.is_duplicate(self._task.vault, reply):
-            return f"duplicate; {to.name} has already answered this letter"
+            return f"duplicate; {to.name} has already answered this letter{reason}"
         if (to, step) not in self._agenda.wanted:
-            return f"stale; {to.name} is no longer asked to {STEPS[step.name]}"
+            return f"stale; {to.name} is no longer asked to {STEPS[step.name]}{reason}"
         keys = [(key_id, f"agent {to.name}") for key_id in sorted(self._agenda.wanted[to, step].key_ids)]
         action, outcome = _ACTIONS.get(step.name, step.name), _OUTCOMES[answer.outcome]
         detail = f"{to.name} ({to.agent_id[:16]}) by letter {answer.letter_id[:12]} {step.subject_id} {answer.reason}"
@@ -255,13 +263,15 @@ class _Round:
                 mailbox.write_line(row),
                 *(f"  {'send' if row['new'] else 'sent'}: {path}" for path in row["files"]),
             ]
+        if any(row["state"] == DECLINED and row["step"] in ("repair", "reshare") for row in letters):
+            lines.append("If the recipient or the prover has declined, set another in the group (docs/agents.md).")
         lines += [f"Code for {what}; tell it by telephone: {code}" for what, code in codes.items()]
         if letters and check_mode:
             lines.append("(check mode) No letter was written. Run without --check to write the new ones.")
         elif letters:
             lines.append(f"Save the replies in {directory}/inbox." if directory else "Each runs: keyops-agent answer")
         converged = not (letters or problems or agenda.completions)
-        lines += [*problems, *(["The vault and the inventory agree."] if converged else [])]
+        lines += [*agenda.remarks, *problems, *(["The vault and the inventory agree."] if converged else [])]
         changed = bool(self._done) or self._has_new_letters
         result = {"changed": changed, "converged": converged, "results": letters, "problems": problems}
         return {**result, "codes": codes or None, "lines": list(map(show, lines)), "warnings": self._warnings}

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DONE,
+    STEPS,
     LetterAnswer,
     hash_contents,
     verify_answer,
@@ -78,6 +79,18 @@ def _verify(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
 def is_duplicate(vault: Vault, reply: Reply) -> bool:
     """Whether the vault has this answer, or another one that did the work."""
     return reply.sent.state == DONE or reply.message.header in mailbox.read_answers(vault, reply.sent.letter)
+
+
+def explain_objection(vault: Vault, decline: Reply) -> str | None:
+    """What the officer must know if the agent had agreed before they declined."""
+    sent = mailbox.read_letter(vault, decline.sent.letter_id)
+    if sent is None or sent.answer is None or sent.state != DONE or decline.answer.created <= sent.answer.created:
+        return None
+    return (
+        f"{sent.letter.to.name} agreed to {STEPS[sent.letter.step.name]}, and then DECLINED: {decline.answer.reason}. "
+        "The signature still counts, so this run has carried out nothing. Call them; a hold stops a destruction, and "
+        "undoing the inventory stops a change of agents"
+    )
 
 
 def store(vault: Vault, reply: Reply) -> None:

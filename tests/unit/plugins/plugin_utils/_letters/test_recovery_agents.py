@@ -15,7 +15,7 @@ import pytest
 import story
 from post import Post
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
@@ -242,6 +242,8 @@ def test_a_large_letter_has_parts(firm, post, monkeypatch):
         {"lost": ["anna"]},
         {"recipient": "benn"},
         {"prover": "anna"},
+        {"successors": {"anna": "ben"}},
+        {"lost": ["anna"], "successors": {"anna": "dora"}, "recipient": "dora"},
     ],
 )
 def test_a_mistyped_name_writes_no_letter(firm, post, extra):
@@ -250,3 +252,63 @@ def test_a_mistyped_name_writes_no_letter(firm, post, extra):
     with pytest.raises(RecoveryGroupError):
         post.run()
     assert not list(post.outbox.iterdir())
+
+
+def test_nobody_follows_if_the_inventory_says_so(firm, post):
+    firm.replace("office", "anna", "dora")
+    post.extra = {"successors": {"anna": None}}
+    assert {row["step"] for row in post.run()["results"]} == {"reshare"}
+
+
+def test_a_renamed_group_that_changes_is_not_passed_over(firm, post):
+    firm.members, firm.thresholds = {"board": firm.members["office"]}, {"board": 2, "office": 2}
+    assert post.run()["converged"]
+    firm.replace("board", "anna", "dora")
+    assert not post.run()["converged"]
+    firm.members["office"] = firm.members["board"]
+    post.converge()
+    assert_retired(post, ["dora", "ben"], ["anna", "ben"])
+
+
+def test_a_dropped_second_group_is_named(people, tmp_path):
+    firm = company.Company(tmp_path, people, escrow=True)
+    firm.archive("mail1")
+    del firm.members["notary"]
+    post = Post(firm)
+    post.converge()
+    assert "notary" in post.run()["lines"][0]
+
+
+def test_approvals_of_retired_agents_no_longer_count(firm, post):
+    host, key_id = firm.scene.machine("new"), firm.key_ids["mail1"]
+    request_id = firm.scene.ask(host, [key_id], owner="owner")
+    for name in ("anna", "ben"):
+        firm.people[name].approve(firm.path, request_id, "owner")
+    firm.members["office"] = ["carl", "dora", "emil"]
+    while rows := [row for row in post.run()["results"] if row["step"] != "approve"]:
+        post.answer_all({"results": rows})
+    with pytest.raises(QuorumNotReached):
+        firm.scene.recover(host, request_id, key_id)
+
+
+@pytest.mark.parametrize("name", ["0-before", "z-after"])
+def test_a_decline_after_an_approval_stops_the_run(firm, post, monkeypatch, name):
+    post.codes["the requester"] = firm.ask_decision("destroy", firm.key_ids["mail1"])
+    letter = post.letter_for("ben")
+    post.deliver(post.answer(letter).replies)
+    assert f"mail.key ({firm.key_ids['mail1'][:16]})" in post.said[-1]
+    later = times.now() + datetime.timedelta(minutes=1)
+    monkeypatch.setattr(times, "now", lambda: later)
+    shutil.copy(*post.answer(letter, "--decline", "wrong key").replies, post.inbox / name)
+    for _run in range(2):
+        assert "wrong key" in post.run()["problems"][0]
+    (post.inbox / name).unlink()
+    assert not post.run()["problems"]
+
+
+def test_each_copy_of_a_reply_is_named(firm, post):
+    firm.replace("office", "anna", "dora")
+    (reply,) = post.answer(post.letter_for("anna")).replies
+    for name in ("one", "two"):
+        shutil.copy(reply, post.inbox / name)
+    assert post.run()["lines"][0].startswith("one, two: ")
