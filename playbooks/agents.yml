@@ -12,9 +12,10 @@
   gather_facts: false
   vars_files: [vars/recovery_groups.yml]
   tasks:
-    - name: Check the inventory
+    - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
-        strict: "{{ keyops_strict | default(false) }}"
+        strict: true
+      when: keyops_strict | default(false) | bool
 
     - name: Read replies, complete changes and write letters
       keyops.lifecycle.recovery_agents:
@@ -43,6 +44,10 @@
       loop: "{{ keyops_deposits | default({}) | dict2items }}"
       loop_control:
         label: "{{ item.value }}; if changed, hand it to {{ item.key }}"
+
+    - name: Warn of mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+      when: not (keyops_strict | default(false) | bool)
 
     - name: Fail until the vault and the inventory agree
       ansible.builtin.fail:

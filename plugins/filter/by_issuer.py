@@ -15,7 +15,7 @@ description:
     after.
   - Left out are keys without C(request), with C(state=absent), and with C(issuer=false).
 author: keyops.lifecycle maintainers (@keyops)
-positional: issuer
+positional: issuer, passphrases
 options:
   _input:
     description: The list of keys.
@@ -25,6 +25,10 @@ options:
   issuer:
     description: The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify).
     type: dict
+  passphrases:
+    description: Include the keys' passphrases. Keystores need them, and so does recognizing another program's key.
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -50,7 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
-def by_issuer(keys: list[dict], issuer: object = None) -> list[dict]:
+def by_issuer(keys: list[dict], issuer: object = None, passphrases: bool = False) -> list[dict]:
     """See ``issuers.sort_by_issuer``.
 
     Raises:
@@ -58,7 +62,7 @@ def by_issuer(keys: list[dict], issuer: object = None) -> list[dict]:
     """
     try:
         typed.require_keys(keys)
-        return issuers.sort_by_issuer(map(typed.read_listed_key, keys), issuer)
+        return issuers.sort_by_issuer(map(typed.read_listed_key, keys), issuer, passphrases)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
 

@@ -123,7 +123,7 @@ options:
             default: false
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
-  - keyops.lifecycle.options.state_dir
+  - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes

@@ -65,7 +65,7 @@ options:
     elements: str
     default: []
 extends_documentation_fragment:
-  - keyops.lifecycle.options.state_dir
+  - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes
 seealso:

@@ -67,7 +67,7 @@ class Estate:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
 
     def certify(self, items: tuple | list) -> dict:
-        wanted = by_issuer(items, self.issuer)[0]["certificates"]
+        wanted = by_issuer(items, self.issuer, True)[0]["certificates"]
         rows = self.host.run("key_certificate", check_mode=True, keys=wanted)["results"]
         chain = openssl("x509", "-in", self.authority.certificate).decode()
         issued = [{"issued": signed_by_openssl(self.authority, row["request"]) + chain} for row in rows]

@@ -37,10 +37,10 @@ def is_keystore(content: bytes) -> bool:
 
 
 def import_keystores() -> Any:
-    """The module _delivery/keystores.py, which most hosts do not need."""
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import keystores
+    """The module _delivery/service_keystores.py, which most hosts do not need."""
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import service_keystores
 
-    return keystores
+    return service_keystores
 
 
 def read_facts(content: bytes, passphrase: str | None) -> KeyFacts:

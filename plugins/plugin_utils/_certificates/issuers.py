@@ -95,7 +95,7 @@ def identify(issuer: Mapping) -> str:
         return ""
 
 
-def sort_by_issuer(keys: Iterable[Mapping], default: object) -> list[dict[str, Any]]:
+def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool = False) -> list[dict[str, Any]]:
     """One item per issuer: ``kind``, ``settings``, and ``certificates``, which key_certificate takes as ``keys``.
 
     Raises:
@@ -113,7 +113,7 @@ def sort_by_issuer(keys: Iterable[Mapping], default: object) -> list[dict[str, A
         asked = {name: value for name, value in item["request"].items() if name in _ASKED}
         usage = {"usage": item["usage"]} if item.get("usage") else {}
         renewed = {"renew_days": _RENEW_DAYS} if is_token(str(item.get("key"))) else {}
-        more = {name: item[name] for name in ("passphrase", "renew") if item.get(name)}
+        more = {name: item[name] for name in ("renew", *(["passphrase"] if passphrases else ())) if item.get(name)}
         files = {"key": item.get("key"), "certificate": certificate_of(item)}
         known.append({**files, **asked, **usage, **renewed, **more})
     return [

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Destroy the archive of keys when a quorum of their agents has decided that; bare_shares.py is for the other purposes.
+"""Destroy the archive of keys when a quorum of their agents has decided that; old_shares.py is for the other purposes.
 
 1. For every revision that is in use, m agents of a group have approved this decision. What was archived or held since
    is kept.

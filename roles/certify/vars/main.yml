@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Per issuer: its kind, its settings, and the certificates that are wanted of it.
-__keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer) }}"
+__keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer, true) }}"
 # Those of one issuer that are missing, as pairs: what is wanted, and what the host has.
 __keyops_uncertified: >-
   {{ __keyops_issuers | map(attribute='certificates') | flatten(levels=1) | zip(__keyops_certificates.results)

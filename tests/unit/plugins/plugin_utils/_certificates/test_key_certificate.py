@@ -150,12 +150,19 @@ TOO_MUCH = {
         (GOOD["mail"][0], "extendedKeyUsage=anyExtendedKeyUsage"),
     ],
     "tls": [
-        ("keyUsage=critical,digitalSignature,keyEncipherment", GOOD["tls"][1]),
+        ("keyUsage=critical,digitalSignature,dataEncipherment", GOOD["tls"][1]),
+        ("keyUsage=critical,digitalSignature,keyEncipherment", "extendedKeyUsage=serverAuth,ipsecIKE"),
         ("keyUsage=critical,digitalSignature,keyCertSign", GOOD["tls"][1]),
         (GOOD["tls"][0], "extendedKeyUsage=serverAuth,codeSigning"),
         (*GOOD["tls"], "basicConstraints=critical,CA:TRUE"),
     ],
 }
+
+
+@pytest.mark.parametrize("bit", ["keyEncipherment", "keyAgreement"])
+def test_an_ordinary_tls_certificate_is_installed(case: Certified, bit: str) -> None:
+    issued = case.issue("tls", f"keyUsage=critical,digitalSignature,{bit}", GOOD["tls"][1])
+    assert case.run(case.item("tls", issued=issued))["changed"]
 
 
 @pytest.mark.parametrize("name", TOO_MUCH)
