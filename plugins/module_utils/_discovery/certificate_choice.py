@@ -69,7 +69,7 @@ def list_candidates(key: Place, own: Sequence[PlacedCertificate], problems: list
         CertificateFile(path, placed.facts, certificates[1:])
         for placed in own
         for path in placed.paths
-        if (certificates := _read(path, key, problems))[:1] == (placed.facts.der,)
+        if (certificates := tuple(facts.der for facts in _read(path, key, problems)))[:1] == (placed.facts.der,)
     ]
     return sorted(found, key=lambda file: _rank(file, key.path))
 
@@ -81,15 +81,20 @@ def _rank(file: CertificateFile, key: str) -> tuple:
     return file.path != key, not file.is_valid, -shared, is_backup, not file.chain, has_other_name, file.path
 
 
-def _read(path: str, key: Place, problems: list[str]) -> tuple[bytes, ...]:
-    """The certificates of a file that may be chosen for this key, in their order; none for any other file."""
+def _read(path: str, key: Place, problems: list[str], is_copy: bool = False) -> tuple[CertificateFacts, ...]:
+    """The certificates of a file that may be chosen for this key, in their order; none for any other file.
+
+    A copy is replaced as a whole, so it may hold nothing else.
+    """
     try:
         file = _files.read_existing(path)
         if file is None or file.uid not in (0, key.uid) or not can_be_named(path) or not is_plain(file.content):
             return ()
         if path != key.path and pem.names_private_key(file.content):
             return ()
-        return tuple(facts.der for facts in certificate_reading.parse(file.content, path))
+        if is_copy and any(piece.label not in pem.CERTIFICATE for piece in pem.split(file.content)):
+            return ()
+        return tuple(facts for facts in certificate_reading.parse(file.content, path) if facts.kind == "certificate")
     except FormatError:  # another format, such as PKCS#7; the proposal names it as a file that is not kept current
         return ()
     except KeyopsError as error:
@@ -108,10 +113,11 @@ def find_copies(
         if file.leaf.der == chosen.leaf.der
         and os.path.dirname(file.path) in directories
         and file.path.endswith(_EXTENSIONS)
+        and _read(file.path, key, problems, is_copy=True)
     ]
     found = {
         "leaf": [file.path for file in near if not file.chain],
-        "chain": _list_chains(key, chosen, problems) if chosen.chain else [],
+        "chain": _list_chains(key, chosen, problems) if chosen.chain or chosen.path != key.path else [],
         "fullchain": [file.path for file in near if chosen.chain and file.chain == chosen.chain],
     }
     return {name: paths[0] for name, paths in found.items() if paths}
@@ -121,5 +127,13 @@ def _list_chains(key: Place, chosen: CertificateFile, problems: list[str]) -> li
     """By name, too: the same content in ca.pem may be what a service trusts, which must not follow the issuer."""
     directory = os.path.dirname(chosen.path)
     names = [name for name in reading.names(directory, problems) if "chain" in name and name.endswith(_EXTENSIONS)]
-    paths = [os.path.join(directory, name) for name in sorted(names)]
-    return [path for path in paths if not os.path.islink(path) and _read(path, key, problems) == chosen.chain]
+    paths = [path for name in sorted(names) if not os.path.islink(path := os.path.join(directory, name))]
+    return [path for path in paths if path != chosen.path and _is_chain(_read(path, key, problems, True), chosen)]
+
+
+def _is_chain(certificates: Sequence[CertificateFacts], chosen: CertificateFile) -> bool:
+    """Whether they are the chain in the chosen file; if that has none, whether the first is the issuer."""
+    if chosen.chain or not certificates:
+        return bool(certificates) and tuple(facts.der for facts in certificates) == chosen.chain
+    first, leaf = map(describe.describe_certificate, (certificates[0], chosen.leaf))
+    return bool(first["subject"] == leaf["issuer"] and not leaf["self_signed"])

@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 import existing_keys
+from cryptography import x509
 
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run
 
@@ -35,3 +36,29 @@ def test_check_mode_shows_the_file_and_an_incomplete_search_fails(tmp_path: Path
     assert code == 2 and "fatal: [web2]" in text and "fatal: [web1]" not in text, text
     assert f'+ - key: "{tmp_path}/etc/www.key"' in text and f"Commented out: {tmp_path}/etc/{TEMPLATE}.key" in text
     assert not (tmp_path / "keyops-adopt").exists()
+
+
+def test_provision_changes_no_adopted_file_and_evaluates_no_text_of_the_host(tmp_path: Path) -> None:
+    etc = tmp_path / "etc"
+    ca = existing_keys.issue(etc / "ca" / "ca", *existing_keys.CA, subject="/CN=CA")
+    existing_keys.issue(etc / TEMPLATE, *existing_keys.TLS, issuer=ca, subject=f"/CN={TEMPLATE}")
+    existing_keys.issue(etc / "weak", *existing_keys.TLS, algorithm=("rsa:1024",)).key.chmod(0o644)
+    existing_keys.issue(etc / "code", "keyUsage=digitalSignature", "extendedKeyUsage=codeSigning", issuer=ca)
+    pair = existing_keys.issue(tmp_path / "der", *existing_keys.TLS, issuer=ca)
+    for tool, path in (("pkey", pair.key), ("x509", pair.certificate)):
+        existing_keys.run("openssl", tool, "-in", path, "-outform", "DER", "-out", etc / path.name)
+    before = {path: (path.read_bytes(), path.stat().st_mode) for path in etc.rglob("*") if path.is_file()}
+    variables = {
+        "keyops_adopt_dir": f"{tmp_path}/host_vars",
+        "keyops_issuer": {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}},
+    }
+    inventory = write_inventory(tmp_path, web1=variables)
+    code, text = run(tmp_path, inventory, "keyops.lifecycle.adopt")
+    assert code == 0 and "5 key(s) adopted" in text, text
+    code, text = run(tmp_path, inventory, "keyops.lifecycle.provision")
+    assert code == 0, text
+    assert {path: (path.read_bytes(), path.stat().st_mode) for path in before} == before
+    csr = x509.load_pem_x509_csr((etc / f"{TEMPLATE}.key.keyops.csr").read_bytes())
+    assert csr.subject.rfc4514_string() == f"CN={TEMPLATE}" and not list(etc.glob("42*"))
+    code, text = run(tmp_path, inventory, "keyops.lifecycle.adopt")
+    assert code == 0 and "changed=1" not in text, text

@@ -25,9 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
     PlacedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, WrongPassphrase
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles, key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import host_search, proposed_usage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -47,10 +46,18 @@ _NAMED = 5
 
 @dataclass(frozen=True)
 class _Host:
-    """What is known of all keys: paths and certificates by key ID, certmonger's keys, and what could not be read."""
+    """What is known of all keys.
+
+    Attributes:
+        paths, certificates: by key ID.
+        partly_closed: paths of PKCS#12 files of which a key was decrypted, and something else was not.
+        tracked: paths of certmonger's keys.
+        problems: gets a sentence for each file that cannot be read.
+    """
 
     paths: Mapping[str, Sequence[str]]
     certificates: Mapping[str, Sequence[PlacedCertificate]]
+    partly_closed: frozenset[str]
     tracked: frozenset[str]
     state_dir: str
     problems: list[str]
@@ -81,18 +88,25 @@ def propose(inventory: Inventory, evidence: Mapping[str, Evidence], state_dir: s
     certificates: dict[str, list[PlacedCertificate]] = {}
     for placed in inventory.certificates:
         certificates.setdefault(placed.facts.key_id, []).append(placed)
-    host = _Host(paths, certificates, key_managers.read_tracked(problems), state_dir, problems)
+    rests = {found.place.path for found in inventory.keys if _is_closed_rest(found)}
+    partly_closed = frozenset(rests.intersection(path for same in paths.values() for path in same))
+    host = _Host(paths, certificates, partly_closed, key_managers.read_tracked(problems), state_dir, problems)
     proposals = [
         _propose(found, evidence.get(found.key.facts.key_id) if found.key.facts else None, host)
         for found in inventory.keys
+        if found.key.facts or found.place.path not in partly_closed
     ]
     _separate(proposals)
     return [vars(proposal) for proposal in proposals]
 
 
+def _is_closed_rest(found: PlacedKey) -> bool:
+    return found.key.container == "pkcs12" and found.key.facts is None
+
+
 def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Proposal:
     proposal = _Proposal({"key": reading.show(found.place.path)})
-    obstacle = _explain_foreign(found, evidence, host) or _explain_unsupported(found) or _open(found, proposal)
+    obstacle = _explain_foreign(found, evidence, host) or _explain_unsupported(found, host) or _open(found, proposal)
     if obstacle or evidence is None:
         proposal.obstacles += [obstacle] if obstacle else []
         return proposal
@@ -118,9 +132,11 @@ def _explain_foreign(found: PlacedKey, evidence: Evidence | None, host: _Host) -
     return None
 
 
-def _explain_unsupported(found: PlacedKey) -> str | None:
+def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
     if found.key.container in _UNSUPPORTED:
         return _UNSUPPORTED[found.key.container]
+    if found.place.path in host.partly_closed:
+        return "a part of it uses RC2, RC4 or another password; rewrite it with keytool -importkeystore"
     if found.part is not None:
         how = " (keytool -importkeystore -srcalias)" if found.key.container == "pkcs12" else ""
         return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{how}"
@@ -133,31 +149,29 @@ def _explain_unsupported(found: PlacedKey) -> str | None:
 
 def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
     """Read the file as provisioning will, and note the passphrase it needs; returns why it is unusable, or None."""
-    path, is_keystore = found.place.path, found.key.container == "pkcs12"
     try:
-        content = key_files.read_content(path)
-        if not is_keystore and not certificate_choice.is_plain(content):
+        content = key_files.read_content(found.place.path)
+        if found.key.container != "pkcs12" and not certificate_choice.is_plain(content):
             return "the key is embedded in other text, which a rotation would replace; move it to a file of its own"
         # A key that the search could not decrypt within its limits is never given to a reader without limits.
-        if found.key.facts and not found.key.encrypted and _is_passphrase(None, content, path):
-            return None
-        if found.key.facts and is_keystore and _is_passphrase(host_search.JAVA_PASSPHRASE, content, path):
+        if found.key.facts and found.key.container == "pkcs12":
+            key_bundles.read_facts(content, host_search.JAVA_PASSPHRASE)
             proposal.protection = "java_default"
-            return None
+        elif not found.key.encrypted:
+            key_bundles.read_facts(content, None)
+        else:
+            _ask_for_passphrase(found, proposal)
+    except WrongPassphrase:
+        _ask_for_passphrase(found, proposal)
     except KeyopsError as error:
-        return f"it cannot be read ({error}); repair or remove the file"
-    proposal.protection = "passphrase"
-    remedy = "set passphrase" if found.key.facts else "add its passphrase to keyops_audit_search and run adopt again"
-    proposal.obstacles.append(f"it is encrypted; {remedy}")
+        return str(error)
     return None
 
 
-def _is_passphrase(passphrase: str | None, content: bytes, path: str) -> bool:
-    try:
-        KeyReader().facts_in(content, path, passphrase)
-    except WrongPassphrase:
-        return False
-    return True
+def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
+    proposal.protection = "passphrase"
+    remedy = "set passphrase" if found.key.facts else "add its passphrase to keyops_audit_search and run adopt again"
+    proposal.obstacles.append(f"it is encrypted; {remedy}")
 
 
 def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
@@ -165,7 +179,7 @@ def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
     if algorithm in _algorithms.ALGORITHMS:
         item["algorithm"] = algorithm
     else:
-        proposal.notes.append(f"new keys cannot be {algorithm}; to replace this key, set algorithm and run rotate")
+        proposal.notes.append(f"algorithm is omitted, because new keys cannot be {algorithm}")
     try:
         item["mode"] = f"{key_files.read_mode(host_search.mode_of(place)):04o}"
     except OptionError:
@@ -201,11 +215,21 @@ def _add_certificate(
 
 def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile | None) -> None:
     item = proposal.item
-    item["usage"], source = proposed_usage.find_usage(evidence, chosen)
+    item["usage"], source, doubt = proposed_usage.find_usage(evidence, chosen)
     proposal.notes.insert(0, source)
-    if item["usage"] in _algorithms.NONSIGNING:
+    proposal.obstacles += [doubt] if doubt else []
+    if item["usage"] in _algorithms.NONSIGNING and evidence.facts.container == "pkcs12":
+        proposal.obstacles.append("a key that decrypts cannot live in a keystore; archive it with import_keys")
+    elif item["usage"] in _algorithms.NONSIGNING:
         proposal.notes.append("provision archives this key, which requires keyops_vault and keyops_recovery_groups")
-    if chosen is None or _algorithms.can_only_agree(evidence.facts.algorithm):
+    if chosen is not None:
+        _add_request(proposal, evidence, chosen)
+
+
+def _add_request(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
+    item, algorithm = proposal.item, evidence.facts.algorithm
+    if _algorithms.can_only_agree(algorithm) or (algorithm.startswith("rsa-") and int(algorithm[4:]) < 2048):
+        proposal.notes.append(f"no CSR is written for a key of the type {algorithm}, so the item has no request")
         return
     if not chosen.is_valid or item["usage"] == "certificate_signing":
         item["issuer"] = False

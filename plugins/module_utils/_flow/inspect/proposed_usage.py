@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The usage and the CSR options that an existing key's certificate implies. Nothing is guessed.
+"""The usage and the CSR options that an existing key's certificate implies.
 
 Only the key, its receipt and its chosen certificate can establish a usage. Any other certificate or CSR, which anybody
 may have put on the host, can only contradict it.
@@ -40,14 +40,15 @@ _EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
 _SECOND_KEY = "use one key per usage (docs/usage.md)"
 
 
-def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
-    """The key's usage, and a sentence with the evidence for it.
+def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str, str | None]:
+    """The key's usage, a sentence with the evidence for it, and one that asks for confirmation if that is too weak.
 
     Raises:
         ArchiveRefusal: the usage is unknown or ambiguous, or the key decrypts and cannot be archived.
         AlgorithmError: a key of this type cannot have the usage.
     """
-    usage, source = _find_stated(evidence) or _find_certified(evidence, chosen)
+    stated = _find_stated(evidence)
+    usage, source = stated or _find_certified(evidence, chosen)
     # Certificates do not reliably distinguish the signing usages.
     compatible = usages.SIGNING if usage in usages.SIGNING else {usage}
     for certificate in evidence.own:
@@ -58,27 +59,30 @@ def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str,
     _algorithms.check_usage(usage, evidence.facts.algorithm)
     if usage in usages.NONSIGNING:
         eligibility.judge(replace(evidence, declared_usage=usage))
-    return usage, f"{usage}: {source}"
+    if chosen and not stated:
+        leaf = chosen.leaf
+        if not usages.agrees(usage, leaf.key_usage, leaf.extended_key_usage, leaf.is_authority):
+            raise UsageConflictRefused(f"no single usage matches a certificate with {_show(leaf)}; {_SECOND_KEY}")
+        if not _read(leaf, evidence):
+            return usage, source, "its usage is unknown; uncomment the item if the key is used for TLS"
+    return usage, f"{usage}: {source}", None
 
 
 def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
     if evidence.facts.bound_usage == CONFLICT:
         raise UsageConflictRefused(f"the key file states several usages; {_SECOND_KEY}")
-    stated = (
-        (evidence.facts.bound_usage, "the key file states it"),
-        (evidence.receipt_usage, "the receipt of its archive states it"),
-        (_algorithms.find_usage_of_type(evidence.facts.algorithm), "the algorithm allows no other"),
-    )
-    return next(((usage, source) for usage, source in stated if usage), None)
+    if evidence.facts.bound_usage:
+        return evidence.facts.bound_usage, "the key file states it"
+    # Provisioning accepts a key in any other format only by its certificate.
+    if evidence.receipt_usage and evidence.facts.container.endswith("pkcs8"):
+        return evidence.receipt_usage, "the receipt of its archive states it"
+    return None
 
 
 def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
     if chosen is None:
-        raise UnknownUsageRefused("no certificate file of root or the key's owner shows its usage; set usage")
-    shown = _read(chosen.leaf, evidence)
-    if not shown:
-        raise UnknownUsageRefused(f"its usage is unknown: the certificate has {_show(chosen.leaf)}; set usage")
-    return min(shown), f"the certificate has {_show(chosen.leaf)}"
+        raise UnknownUsageRefused("no certificate file of root or the key's owner was found; set certificate and usage")
+    return min(_read(chosen.leaf, evidence), default="authentication"), f"the certificate has {_show(chosen.leaf)}"
 
 
 def _read(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:

@@ -106,6 +106,26 @@ def test_a_chain_that_two_keys_share_follows_neither(etc, ca):
     assert ["chain" in item for item in read_items(adopt(etc))] == [False, False]
 
 
+def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc, ca, tmp_path):
+    pair = issue(etc / "www", *TLS, issuer=ca)
+    existing_keys.run("openssl", "ecparam", "-name", "prime256v1", "-out", tmp_path / "parameters")
+    join(etc / "with-parameters.pem", pair.certificate, tmp_path / "parameters")
+    join(etc / "another-chain.pem", issue(tmp_path / "other", *CA).certificate)
+    join(etc / "chain.pem", ca.certificate)
+    (item,) = read_items(adopt(etc))
+    assert (item["certificate"], item["chain"]) == (str(pair.certificate), f"{etc}/chain.pem") and "leaf" not in item
+
+
+def test_keystores_that_provision_would_refuse(etc, tmp_path):
+    for name, extensions, more in (("mail", ["keyUsage=keyAgreement"], []), ("rc2", TLS, ["-legacy"])):
+        pair = issue(tmp_path / name, *extensions)
+        files = ("-in", pair.certificate, "-inkey", pair.key, "-out", etc / f"{name}.p12")
+        existing_keys.run("openssl", "pkcs12", "-export", *files, "-passout", "pass:changeit", *more)
+    store = ("-keystore", add_to_keystore(etc / "secret.p12"), "-storepass", "changeit")
+    existing_keys.run("keytool", "-genseckey", *store, "-alias", "aes", "-keyalg", "AES", "-keysize", 128)
+    assert list_left_out(adopt(etc)) == ["mail.p12", "rc2.p12", "secret.p12"]
+
+
 def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_path):
     pair = issue(tmp_path / "shop", *TLS, issuer=ca)
     combined = join(etc / "shop.pem", pair.key, pair.certificate, ca.certificate)
@@ -156,6 +176,7 @@ def test_ambiguous_keys_are_commented_out(etc, tmp_path):
     join(etc / "copy.pem", issue(etc / "copied", *TLS).key)
     issue(etc / "dual", TLS[0], "extendedKeyUsage=emailProtection", algorithm=RSA)
     os.link(issue(etc / "linked", *TLS).key, tmp_path / "link")
+    issue(etc / "mixed", "keyUsage=digitalSignature,nonRepudiation", TLS[1])
     issue(etc / "odd-name", *TLS, "subjectAltName=RID:1.2.3")
     issue(etc / "second", *TLS, key=issue(etc / "twice", *TLS).key)
     (etc / "vpn.conf").write_text(f"port 1194\n<key>\n{issue(tmp_path / 'vpn', *TLS).key.read_text()}</key>\n")
@@ -163,19 +184,20 @@ def test_ambiguous_keys_are_commented_out(etc, tmp_path):
     result = adopt(etc)
     assert read_items(result) == []
     assert list_left_out(result) == [
-        *("anything.key", "bare.key", "copied.key", "copy.pem", "dual.key", "linked.key", "odd-name.key"),
-        *("twice.key", "vpn.conf"),
+        *("anything.key", "bare.key", "copied.key", "copy.pem", "dual.key", "linked.key", "mixed.key"),
+        *("odd-name.key", "twice.key", "vpn.conf"),
     ]
 
 
 def test_a_key_that_decrypts_is_adopted_only_if_it_can_be_archived(etc):
     mail = ("keyUsage=keyAgreement", "extendedKeyUsage=emailProtection")
     issue(etc / "mail", *mail)
+    existing_keys.run("openssl", "genpkey", "-algorithm", "x25519", "-out", etc / "uncertified.key")
     signed = issue(etc / "signed", *mail)
     issue(etc / "old" / "signed", key=signed.key)
     result = adopt(etc)
     assert [item["usage"] for item in read_items(result)] == ["key_agreement"]
-    assert list_left_out(result) == ["signed.key"]
+    assert list_left_out(result) == ["signed.key", "uncertified.key"]
 
 
 def test_the_files_of_another_user_establish_nothing(etc, monkeypatch):
@@ -198,7 +220,7 @@ def test_what_provision_would_change_or_refuse_is_left_unsaid(etc, monkeypatch):
     monkeypatch.setattr(times, "now", lambda: later)
     authority, expired, weak = read_items(adopt(etc))
     assert authority["issuer"] is expired["issuer"] is False and authority["request"]["certificate_authority"]
-    assert not {"algorithm", "mode", "issuer"} & weak.keys()
+    assert not {"algorithm", "mode", "request"} & weak.keys()
 
 
 def test_text_from_the_host_stays_text(etc):
