@@ -101,7 +101,7 @@ def _list_former(revisions: Iterable[Record]) -> set[str]:
 class NamedShares:
     """What a decision to ``protect`` or ``retire`` names: shares that can go, and those that replace them.
 
-    The machines of their agents open these before they approve. bare_shares.py carries the decision out.
+    The machines of their agents open these before they approve. old_shares.py carries the decision out.
     """
 
     def __init__(self, vault: Vault, purpose: str = "protect") -> None:
