@@ -31,6 +31,7 @@ action_groups:
     - agent_post_quantum_key
     - signed_certificates
     - vault_certificates
+    - vault_revocation
     - key_certificate
     - key_services
     - requester_certificate
@@ -73,6 +74,7 @@ action_groups:
     - provisioned_keys
     - csr
     - vault_certificates
+    - vault_revocation
     - key_certificate
     - key_archive
     - key_archive_info

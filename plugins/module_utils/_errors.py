@@ -270,6 +270,10 @@ class IssuerRefused(Refusal):
     """An issuer does not certify what is asked of it: its own limits or rules forbid that."""
 
 
+class NotRevoked(KeyopsError):
+    """An issuer failed to revoke a certificate; the results name each one and the cause."""
+
+
 class CertificateRefused(Refusal):
     """A certificate that an issuer gave is not used: it is not what was asked for, or allows more than the usage."""
 

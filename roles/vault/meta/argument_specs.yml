@@ -80,6 +80,7 @@ argument_specs:
         description:
           - Roles of PKI engines by which a duty may have certificates issued, such as V(pki/mail) for the role C(mail) of
             the engine at C(pki), a list under the name of the duty. No duty may without it.
+          - The duty V(issuer) may also revoke any certificate of those engines.
         type: dict
         default: {}
       keyops_vault_audit:

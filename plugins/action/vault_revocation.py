@@ -1,0 +1,18 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of vault_revocation."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.vault_revocation import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.vault_revocation import run
+
+
+class ActionModule(VaultServerAction):
+    """Revoke certificates at a vault server's PKI engine."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)

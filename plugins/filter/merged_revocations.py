@@ -1,0 +1,63 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""merged_revocations: what several issuers did, as one row for each certificate."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: merged_revocations
+short_description: Merge the revocation results of several issuers
+version_added: 0.1.0
+description:
+  - Returns one row for each distinct certificate. V(revoked) outranks V(failed), which outranks V(unknown).
+  - A certificate that is missing from an issuer's C(results) counts as failed there.
+author: keyops.lifecycle maintainers (@keyops)
+options:
+  _input:
+    description: >-
+      For each issuer, the C(certificates) that it was offered, in PEM, and the C(result) of its task. The result of an
+      issuer that cannot revoke has C(unsupported=true).
+    type: list
+    elements: dict
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Show what was revoked
+  ansible.builtin.debug:
+    msg: "{{ [{'certificates': offered, 'result': revocation}] | keyops.lifecycle.merged_revocations }}"
+"""
+
+RETURN = r"""
+_value:
+  description: Rows like the C(results) of M(keyops.lifecycle.vault_revocation).
+  type: list
+  elements: dict
+"""
+
+from ansible.errors import AnsibleFilterError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocations
+
+
+def merged_revocations(attempts: list[dict]) -> list[dict]:
+    """See ``revocations.merge``.
+
+    Raises:
+        AnsibleFilterError: a certificate is not in PEM.
+    """
+    try:
+        return revocations.merge(attempts)
+    except FormatError as error:
+        raise AnsibleFilterError(str(error)) from error
+
+
+class FilterModule:
+    """The filters of this file."""
+
+    def filters(self) -> dict:
+        """Name to function."""
+        return {"merged_revocations": merged_revocations}

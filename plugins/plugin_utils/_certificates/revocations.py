@@ -1,0 +1,103 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What issuers report about revocations: one row for each certificate.
+
+A row is ``revoked`` only if an issuer says so. A failure outranks ``unknown``, because the issuer that failed may be
+the one that issued the certificate.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyopsError,
+    NotRevoked,
+    VaultUnavailable,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    note_missing_library(error)
+
+_RANKS = ("unknown", "failed", "revoked")
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """What one issuer did with one certificate."""
+
+    state: str
+    changed: bool = False
+    problem: str | None = None
+
+
+def read_leaf(text: str) -> bytes:
+    """The DER of the first certificate in PEM text.
+
+    Raises:
+        FormatError: there is none.
+    """
+    try:
+        return pem.read_contents(text.encode(), pem.CERTIFICATE)[0]
+    except FormatError as error:
+        raise FormatError(f"certificates: each item must be a certificate in PEM: {error}") from error
+
+
+def revoke_each(certificates: Iterable[str], revoke: Callable[[Any], Outcome]) -> dict:
+    """A module's result. One failure does not stop the other revocations, unless the server is unavailable."""
+    rows = []
+    outage = None
+    for der in [read_leaf(text) for text in certificates]:
+        try:
+            outcome = outage or _revoke_one(der, revoke)
+        except KeyopsError as error:
+            outcome = Outcome("failed", problem=str(error))
+            if isinstance(error, VaultUnavailable):  # each remaining certificate would wait for the whole timeout
+                outage = outcome
+        rows.append(_make_row(der, outcome))
+    result = {"changed": any(row["changed"] for row in rows), "results": rows}
+    problems = [row["problem"] for row in rows if row["state"] == "failed"]
+    if not problems:
+        return result
+    message = f"{len(problems)} of {len(rows)} certificates were not revoked: {problems[0]}"
+    return {**result, "failed": True, "msg": message, "error_class": NotRevoked.__name__}
+
+
+def _revoke_one(der: bytes, revoke: Callable[[Any], Outcome]) -> Outcome:
+    try:
+        certificate = x509.load_der_x509_certificate(der)
+    except (ValueError, x509.InvalidVersion):
+        return Outcome("unknown", problem="the certificate is malformed")
+    return revoke(certificate)
+
+
+def merge(attempts: Iterable[Mapping]) -> list[dict]:
+    """One row for each distinct certificate, from the ``certificates`` and the task's ``result`` of each issuer."""
+    merged: dict[str, dict] = {}
+    for attempt in attempts:
+        result = attempt["result"]
+        reported = {row["digest"]: row for row in result.get("results") or []}
+        missing = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
+        for text in attempt["certificates"]:
+            row = _make_row(read_leaf(text), Outcome("unknown") if result.get("unsupported") else missing)
+            row = dict(reported.get(row["digest"], row))
+            merged[row["digest"]] = max(merged.get(row["digest"], row), row, key=_rank)
+    return list(merged.values())
+
+
+def _rank(row: Mapping) -> tuple[int, bool, bool]:
+    return _RANKS.index(row["state"]), bool(row["changed"]), bool(row["problem"])
+
+
+def _make_row(der: bytes, outcome: Outcome) -> dict:
+    return {"digest": hashlib.sha256(der).hexdigest(), **asdict(outcome)}

@@ -1,0 +1,28 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Each revoke_KIND.yml takes __keyops_revocation and registers __keyops_revocation_result.
+- name: Forget the result of the previous issuer
+  ansible.builtin.set_fact:
+    __keyops_revocation_result: "{{ {'unsupported': true} if 'tasks' in __keyops_revocation.issuer else {} }}"
+
+- name: Revoke at one issuer
+  when: "'tasks' not in __keyops_revocation.issuer"
+  ignore_unreachable: true  # the host of a CA; its certificates count as failed
+  block:
+    - name: Ask the issuer to revoke
+      ansible.builtin.include_tasks: revoke_{{ __keyops_revocation.issuer | first }}.yml
+  rescue:
+    - name: Note the failure, and go on with the other issuers
+      ansible.builtin.set_fact:
+        __keyops_revocation_result:
+          msg: "{{ ansible_failed_result.msg | default('the task failed; see its output') }}"
+          results: "{{ ansible_failed_result.results | default([]) }}"
+      # The recap ignores the changes of a failed task.
+      changed_when: ansible_failed_result.changed | default(false) | bool
+
+- name: Note the issuer's result
+  ansible.builtin.set_fact:
+    __keyops_revocation_attempts: >-
+      {{ __keyops_revocation_attempts + [{'certificates': __keyops_revocation.certificates, 'result': __keyops_revocation_result}] }}

@@ -1,0 +1,23 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Takes __keyops_revocations, a list of {issuer, certificates, reason}. Sets __keyops_revoked, one row for each distinct
+# certificate: {digest, state, changed, problem}. An issuer's failure is in the rows and does not fail the play.
+- name: Forget earlier revocations
+  ansible.builtin.set_fact:
+    __keyops_revocation_attempts: []
+
+# By number: Ansible hands the items of a loop to callbacks, and an issuer may have a passphrase.
+- name: Offer the certificates to their issuers
+  ansible.builtin.include_tasks: offer_revocation.yml
+  loop: "{{ range(__keyops_revocations | length) | list }}"
+  loop_control:
+    loop_var: __keyops_revocation_number
+  vars:
+    __keyops_revocation: "{{ __keyops_revocations[__keyops_revocation_number] }}"
+  when: __keyops_revocation.certificates | length > 0
+
+- name: Note what was revoked
+  ansible.builtin.set_fact:
+    __keyops_revoked: "{{ __keyops_revocation_attempts | keyops.lifecycle.merged_revocations }}"
