@@ -101,7 +101,7 @@ def _story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
         for _revision in (1, 2):
             sealed = seal_key.seal(PrivateKey(content, facts), usage, "Zoë's mail", recovery_groups)
             vault.create(new_archives.objects_of(sealed))
-            story.add_record(
+            story_lib.add_record(
                 vault, new_archives.record_of(sealed, facts, host="mail1", place="/etc/ssl/private/mail.pem")
             )
     # Not closed: a vault that is in use has its newest rows in the write-ahead log.
