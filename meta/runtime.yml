@@ -29,6 +29,9 @@ action_groups:
     - inventory_check
     - agent_certificates
     - agent_post_quantum_key
+    - acme_order
+    - acme_certificates
+    - acme_revocation
     - signed_certificates
     - vault_certificates
     - vault_revocation

@@ -69,6 +69,19 @@ options:
           - Absolute path of a directory on the same file system for the files of successor and predecessors.
           - Their names there begin with that of their own directory, for example C(certs_site.pem.next).
         type: path
+      acme:
+        description: >-
+          The ACME server that issues its certificate. If it offers renewal information (RFC 9773), the certificate is
+          also due from the start of the window that it suggests.
+        type: dict
+        suboptions:
+          directory:
+            description: HTTPS URL of the server's directory.
+            type: str
+            required: true
+          ca_cert:
+            description: CA certificates on the controller that verify the server's TLS certificate.
+            type: path
       issuer_id:
         description: As in M(keyops.lifecycle.key_certificate). A certificate installed under another one is due.
         type: str

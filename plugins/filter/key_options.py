@@ -81,6 +81,8 @@ _MODULES: dict[str, dict] = {
 }
 #: What a list of a host's keys does not say: it is known when the key is.
 _NOT_LISTED = {"key_id"}
+#: Comes from the issuer. In an item it would be a misplaced ``issuer: {acme: ...}``.
+_OF_ISSUER = {"acme"}
 #: Of the key's own file: a request that everybody may read has others.
 _FILE = {"mode", "owner", "group"}
 _SERVED = {"leaf", "chain", "fullchain", "reload", "restart"}
@@ -101,7 +103,7 @@ def key_options(keys: list[dict], module: str, issuer: object = None, notifies: 
         typed.require_keys(keys)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from None
-    known = {"archive", "request", "issuer"}.union(*(_list_options(name) for name in _MODULES))
+    known = {"archive", "request", "issuer"}.union(*(_list_options(name) for name in _MODULES)) - _OF_ISSUER
     picked = []
     for item in keys:
         if not isinstance(item.get("request", {}), Mapping):
@@ -135,7 +137,7 @@ def _add_certificate(item: Mapping, default: object, module: str) -> Mapping:
         issuer = issuers.issuer_of(item, default)
         if issuer is None:
             return item
-        identity = {"issuer_id": issuers.identify(issuer)} if module == "key_rotation" else {}
+        identity = issuers.describe_for_rotation(issuer) if module == "key_rotation" else {}
         return {**item, "certificate": issuers.certificate_of(item), **identity}
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error

@@ -270,6 +270,10 @@ class IssuerRefused(Refusal):
     """An issuer does not certify what is asked of it: its own limits or rules forbid that."""
 
 
+class IssuerUnavailable(KeyopsError):
+    """An ACME server cannot be reached, asks for a longer pause than the timeout allows, or does not finish in time."""
+
+
 class NotRevoked(KeyopsError):
     """An issuer failed to revoke a certificate; the results name each one and the cause."""
 

@@ -41,6 +41,29 @@ VAULT = {
     }
 }
 
+#: An ACME server, as the controller reaches it.
+_ACME_SERVER = {"directory": {"type": "str", "required": True}, "ca_cert": {"type": "path"}}
+
+#: The settings of an issuer of the kind acme, for modules that run on the controller only.
+ACME: dict = {
+    "acme": {
+        "type": "dict",
+        "required": True,
+        "options": {
+            **_ACME_SERVER,
+            "account_key": {"type": "path", "required": True, "no_log": False},
+            "account_key_passphrase": {"type": "str", "no_log": True},
+            "terms_agreed": {"type": "bool", "default": False},
+            "contact": {"type": "list", "elements": "str", "default": []},
+            "eab_key_id": {"type": "str", "no_log": False},
+            "eab_hmac_key": {"type": "str", "no_log": True},
+            "webroot": {"type": "str"},
+            "dns_tasks": {"type": "str"},
+            "timeout": {"type": "int", "default": 120},
+        },
+    }
+}
+
 #: Taken out by the action: hosts never see it.
 POLICY: dict = {"policy": {"type": "raw"}}
 
@@ -240,6 +263,7 @@ ROTATED_KEYS: dict = {
             "request": {"type": "path"},
             "rotation_dir": {"type": "path"},
             "issuer_id": {"type": "str"},
+            "acme": {"type": "dict", "options": _ACME_SERVER},
             "reuse_key": {"type": "bool", "default": False, "no_log": False},
             "split_shared": {"type": "bool", "default": False},
             "archive": {"type": "bool", "default": True},

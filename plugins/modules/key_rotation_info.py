@@ -130,6 +130,10 @@ results:
       description: When its certificate ends (UTC).
       type: str
       returned: success
+    renewal_id:
+      description: Its certificate's identifier (RFC 9773) if O(keys[].acme) has renewal information on it, or V(null).
+      type: str
+      returned: success
     next:
       description: Path of the successor.
       type: str

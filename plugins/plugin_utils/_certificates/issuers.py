@@ -4,8 +4,9 @@
 
 """Who certifies the keys of a list like ``keyops_keys``, and where their certificates are.
 
-An issuer is a dictionary with one member, which says its kind: ``pki``, ``authority`` or ``tasks``. An item has its own
-``issuer``, or that of its host; ``issuer: false`` means none. No message quotes an issuer: a passphrase may be in it.
+An issuer is a dictionary with one member, which says its kind: ``acme``, ``pki``, ``authority`` or ``tasks``. An item
+has its own ``issuer``, or that of its host; ``issuer: false`` means none. No message quotes an issuer: a passphrase may
+be in it.
 """
 
 from __future__ import annotations
@@ -17,11 +18,12 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import REQUESTED_BY_SIGNER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ACME, REQUESTED_BY_SIGNER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
 #: By kind, the members that must be there, and those that may. What ``tasks`` has is a path.
 _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
+    "acme": ({"directory", "account_key"}, set(ACME["acme"]["options"]) - {"directory", "account_key"}),
     "pki": ({"role"}, {"mount", "days", "vault"}),
     "authority": ({"key", "certificate"}, {"key_passphrase", "key_pin", "days", "host", "extensions"}),
     "tasks": (set(), set()),
@@ -60,6 +62,10 @@ def _check(issuer: object, key: str) -> dict[str, Any]:
         raise OptionError(
             f"issuer.{kind}: of {key}: it needs {', '.join(sorted(needed))}, and may have {', '.join(sorted(possible))}"
         )
+    if kind == "acme":
+        paths = [settings[name] for name in ("webroot", "dns_tasks") if name in settings]
+        if len(paths) != 1 or not str(paths[0]).startswith("/"):
+            raise OptionError(f"issuer.acme: of {key}: it needs either webroot or dns_tasks, as an absolute path")
     return dict(issuer)
 
 
@@ -84,6 +90,8 @@ def identify(issuer: Mapping) -> str:
     ((kind, settings),) = issuer.items()
     if kind == "tasks":
         return f"tasks {os.path.basename(settings)}"
+    if kind == "acme":
+        return f"acme {settings['directory']}"
     if kind == "pki":
         return f"pki {str(settings.get('mount') or 'pki').strip('/')}/{settings['role']}"
     if "host" in settings:
@@ -93,6 +101,12 @@ def identify(issuer: Mapping) -> str:
         return f"authority {certificate_reading.parse(_files.read_file(path, follow_links=True), path)[0].key_id[:16]}"
     except KeyopsError:  # signed_certificates reports it when there is something to sign
         return ""
+
+
+def describe_for_rotation(issuer: Mapping) -> dict[str, Any]:
+    """What key_rotation takes of an issuer. It goes to the host, so it has no credentials."""
+    server = {name: value for name, value in issuer.get("acme", {}).items() if name in ("directory", "ca_cert")}
+    return {"issuer_id": identify(issuer), **({"acme": server} if server else {})}
 
 
 def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool = False) -> list[dict[str, Any]]:

@@ -17,6 +17,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
+    IssuerUnavailable,
     KeyopsError,
     NotRevoked,
     VaultUnavailable,
@@ -62,8 +63,8 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[Any], Outcome]) -
             outcome = outage or _revoke_one(der, revoke)
         except KeyopsError as error:
             outcome = Outcome("failed", problem=str(error))
-            if isinstance(error, VaultUnavailable):  # each remaining certificate would wait for the whole timeout
-                outage = outcome
+            if isinstance(error, (IssuerUnavailable, VaultUnavailable)):
+                outage = outcome  # each remaining certificate would wait for the whole timeout
         rows.append(_make_row(der, outcome))
     result = {"changed": any(row["changed"] for row in rows), "results": rows}
     problems = [row["problem"] for row in rows if row["state"] == "failed"]

@@ -5,7 +5,7 @@
 """The controller's half of key_rotation_info: which keys are due, and why.
 
 Read: the host describes its keys, their successors, predecessors and certificates; the vault says since when each key
-exists. Decide: rotation_decisions.py. Nothing is written.
+exists, and an ACME server when it wants a certificate renewed. Decide: rotation_decisions.py. Nothing is written.
 """
 
 from __future__ import annotations
@@ -38,13 +38,23 @@ def run(task: ControllerTask) -> dict:
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
         raise explain_missing(task.vault.place.partition(" ")[2])
     history = _read_history(task, rows)
+    rows, unanswered = _ask_acme_servers(task, rows, wish)
     results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
     results = _hold_shared(task, results)
     remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, wish, history)]
     result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
     result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
-    warnings = [*(reply.raw.get("warnings") or []), *remarks]
+    warnings = [*(reply.raw.get("warnings") or []), *remarks, *unanswered]
     return {**result, "warnings": warnings} if warnings else result
+
+
+def _ask_acme_servers(task: ControllerTask, rows: list[dict], wish: Wish) -> tuple[list[dict], list[str]]:
+    if not any(item["acme"] for item in task.params["keys"]):
+        return rows, []
+    # Here, so that a play without an ACME issuer loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
+
+    return renewal_information.add_windows(rows, task.params["keys"], wish.now)
 
 
 def _hold_shared(task: ControllerTask, results: list[dict]) -> list[dict]:

@@ -63,7 +63,7 @@ def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
     """A row of the results.
 
     Args:
-        row: what the host says of a key, as rotation_rows.py has checked it.
+        row: what the host says of a key, as rotation_rows.py has checked it, and what renewal_information.py adds.
         item: the key's options.
     """
     since = history.made.get(row["key_id"]) or (times.parse(row["modified"]) if row["modified"] else None)
@@ -75,6 +75,7 @@ def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
     return {
         **{name: row[name] for name in shown},
         **{"state": state, "reasons": reasons, "made": times.write_time(since) if since else None},
+        "renewal_id": row.get("renewal_id"),
         "old": [
             {
                 **{name: old[name] for name in ("key", "key_id", "replaced")},
@@ -117,6 +118,8 @@ def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -
 def _find_reasons_of_certificate(row: dict, item: dict, wish: Wish) -> Iterator[str]:
     if row["not_after"] and wish.is_near(times.parse(row["not_before"]), times.parse(row["not_after"])):
         yield f"its certificate ends at {row['not_after']}"
+    if row.get("renew_after") and row["renew_after"] <= wish.now:
+        yield f"its CA asks for renewal from {times.write_time(row['renew_after'])}"
     if row["issuer_id"] and item["issuer_id"] and row["issuer_id"] != item["issuer_id"]:
         yield f"its certificate is from the issuer {show(row['issuer_id'])}, and {item['issuer_id']} is wanted"
 

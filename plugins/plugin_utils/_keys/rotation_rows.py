@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 _LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "foreign": bool, "old": list}
 _LOOKED_TEXTS = (
     *("key_id", "algorithm", "usage", "archived", "modified", "not_before", "not_after"),
-    *("old_key_id", "next_key_id", "next_archived", "problem", "issuer_id"),
+    *("old_key_id", "next_key_id", "next_archived", "problem", "issuer_id", "leaf"),
 )
 _OLD = {"key": str, "key_id": str, "modified": str, "signs": bool}
 _OLD_TEXTS = ("archived", "replaced")

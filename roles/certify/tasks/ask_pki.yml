@@ -16,8 +16,4 @@
   rescue:
     - name: Note the failure, and go on with the other certificates and issuers
       ansible.builtin.set_fact:
-        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_paths | join(', ') ~ ': ' ~ __keyops_issued.msg] }}"
-      vars:
-        __keyops_paths: >-
-          {{ __keyops_uncertified | map('first') | zip_longest(__keyops_issued.results | default([]), fillvalue={'issued': none})
-             | rejectattr('1.issued') | map(attribute='0.key') }}
+        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_unissued | join(', ') ~ ': ' ~ __keyops_issued.msg] }}"

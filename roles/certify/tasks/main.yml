@@ -27,7 +27,7 @@
     __keyops_asked: "{{ __keyops_issuers[__keyops_issuer_number] }}"
   when: not ansible_check_mode and __keyops_uncertified | length > 0
 
-- name: Fail where the PKI engine did not sign
+- name: Fail where an issuer did not sign
   ansible.builtin.include_tasks: unsigned.yml
   when: __keyops_unsigned | default([]) | length > 0
 

@@ -33,7 +33,8 @@ argument_specs:
         description:
           - Who certifies the keys that have a C(request). An item of C(keyops_keys) may have an C(issuer) of its own,
             and with C(issuer=false) it has none. Without an issuer, certificates come by other ways.
-          - It has exactly one member, which is C(pki), C(authority) or C(tasks).
+          - It has exactly one member, which is C(acme), C(pki), C(authority) or C(tasks).
+          - C(acme) is an ACME server, with the members of the option C(acme) of the module acme_order.
           - C(pki) is a PKI engine of a vault server. It has C(role), and may have C(mount) (V(pki) without it),
             C(days), and C(vault), another server or credential than C(keyops_vault).
           - C(authority) is a key in a file or on a token. It has C(key) and C(certificate), and may have

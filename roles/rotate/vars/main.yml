@@ -23,3 +23,7 @@ __keyops_left_undone: >-
      + keyops_rotation.results | default([]) | selectattr('state', 'eq', 'shared') | map(attribute='problem') | list
      + __keyops_renewed_paths | difference(__keyops_renewed_keys | map(attribute='key'))
        | product(['must be renewed, but has no request and issuer. Give them, or replace its certificate yourself']) | map('join', ' ') | list }}
+# By the path of a key and of its successor, the certificate that an ACME order replaces. The role certify reads it.
+__keyops_renewal_ids: >-
+  {{ keyops_rotation.results | default([]) | items2dict('key', 'renewal_id')
+     | combine(keyops_rotation.results | default([]) | items2dict('next', 'renewal_id')) }}

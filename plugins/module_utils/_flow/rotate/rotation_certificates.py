@@ -78,15 +78,20 @@ def convert_next(item: dict) -> None:
 
 
 def describe_current(item: dict, key_id: str | None, state_dir: str) -> dict[str, str | None]:
-    """``not_before``, ``not_after`` and ``issuer_id`` of the certificate in use; None where they are not known."""
+    """``not_before``, ``not_after`` and ``issuer_id`` of the certificate in use; None where they are not known.
+
+    For an ACME issuer, ``leaf`` is its DER in hexadecimal.
+    """
     found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
     if found is None or not found.certificates or found.certificates[0].key_id != key_id:
-        return dict.fromkeys(("not_before", "not_after", "issuer_id"))
+        return dict.fromkeys(("not_before", "not_after", "issuer_id", "leaf"))
     shown, note = (
         describe.describe_certificate(found.certificates[0]),
         installed_certificates.read_note(state_dir, found),
     )
-    return {"not_before": shown["not_before"], "not_after": shown["not_after"], "issuer_id": note and note.issuer_id}
+    leaf = found.certificates[0].der.hex() if item["acme"] else None
+    validity = {name: shown[name] for name in ("not_before", "not_after")}
+    return {**validity, "issuer_id": note and note.issuer_id, "leaf": leaf}
 
 
 def bundle_next(item: dict, old_key_id: str) -> None:

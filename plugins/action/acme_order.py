@@ -1,0 +1,19 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of acme_order."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.acme_order import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_order import run
+
+
+class ActionModule(LifecycleAction):
+    """Order certificates from an ACME server."""
+
+    _requires_connection = False
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)

@@ -1,0 +1,59 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The option acme."""
+
+from __future__ import annotations
+
+
+class ModuleDocFragment:
+    DOCUMENTATION = r"""
+requirements:
+  - acme >= 5.12 on the controller
+options:
+  acme:
+    description: Server and account, as in C(keyops_issuer). All files but O(acme.webroot) are on the controller.
+    type: dict
+    required: true
+    suboptions:
+      directory:
+        description: HTTPS URL of the server's directory.
+        type: str
+        required: true
+      ca_cert:
+        description: CA certificates that verify the server's TLS certificate. The default is the public CAs.
+        type: path
+      account_key:
+        description: File of the account key, a signing key of the type RSA, P-256, P-384 or P-521.
+        type: path
+        required: true
+      account_key_passphrase:
+        description: Passphrase of the account key.
+        type: str
+      terms_agreed:
+        description: Whether you agree to the CA's terms of service. Used when the account is created.
+        type: bool
+        default: false
+      contact:
+        description: URLs such as V(mailto:pki@example.com). Used when the account is created.
+        type: list
+        elements: str
+        default: []
+      eab_key_id:
+        description: Key identifier of the external account binding. Used when the account is created.
+        type: str
+      eab_hmac_key:
+        description: HMAC key of the external account binding, in base64url.
+        type: str
+      webroot:
+        description: Selects HTTP-01. The role C(certify) publishes the challenges below this directory of the host.
+        type: str
+      dns_tasks:
+        description: Selects DNS-01. The role C(certify) includes this file of tasks to publish the challenges.
+        type: str
+      timeout:
+        description: Seconds that a task waits for the server, for each certificate.
+        type: int
+        default: 120
+"""

@@ -1,0 +1,98 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revoke certificates at an ACME server."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: acme_revocation
+short_description: Revoke certificates at an ACME server
+version_added: 0.1.0
+description:
+  - Runs on the controller only. The account key signs, so no private key of the certificates is needed.
+  - Certificates that this server did not issue are reported and left alone.
+options:
+  certificates:
+    description: The certificates, each a text in PEM.
+    type: list
+    elements: str
+    required: true
+  reason:
+    description: The revocation reason.
+    type: str
+    choices: [keyCompromise, cessationOfOperation]
+    required: true
+extends_documentation_fragment:
+  - keyops.lifecycle.acme
+  - keyops.lifecycle.attributes.no_diff
+  - keyops.lifecycle.attributes
+attributes:
+  check_mode:
+    description: ACME cannot tell whether a certificate is revoked, so each one that would be submitted is a change.
+    support: partial
+seealso:
+  - module: keyops.lifecycle.vault_revocation
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Revoke a certificate
+  keyops.lifecycle.acme_revocation:
+    acme: "{{ keyops_issuer.acme }}"
+    certificates: ["{{ lookup('ansible.builtin.file', 'www.pem') }}"]
+    reason: keyCompromise
+"""
+
+RETURN = r"""
+results:
+  description: One item per item of O(certificates), in the same order.
+  returned: success, and when a revocation failed
+  type: list
+  elements: dict
+  contains:
+    digest:
+      description: SHA-256 of the certificate's DER, in hexadecimal.
+      type: str
+      returned: always
+    state:
+      description:
+        - V(revoked) includes certificates that were already revoked; in check mode, those that would be submitted.
+        - V(unknown) means that this server did not issue the certificate, or that this account may not revoke it.
+      type: str
+      choices: [revoked, unknown, failed]
+      returned: always
+    changed:
+      description: Whether this task revoked it.
+      type: bool
+      returned: always
+    problem:
+      description: Why it was not revoked, or V(null).
+      type: str
+      returned: always
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+  sample: NotRevoked
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+
+ARGUMENT_SPEC = {
+    **_options.ACME,
+    "certificates": {"type": "list", "elements": "str", "required": True},
+    "reason": {"type": "str", "choices": ["keyCompromise", "cessationOfOperation"], "required": True},
+}
+
+
+def main() -> None:
+    """The action plugin does the work."""
+    controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,162 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An ACME account: its key, its registration, and signed HTTP requests (RFC 8555 sections 6 and 7.3).
+
+The account key signs on the controller and is only read here; a key that is meant to decrypt is refused. No message
+quotes the key, its passphrase or the HMAC key of the external account binding.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    IssuerRefused,
+    KeyNotFound,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
+    LIBRARY_MISSING,
+    AcmeAnswer,
+    AcmeConnection,
+)
+
+try:
+    import josepy
+    from acme import jws, messages
+except ImportError:
+    josepy = None
+
+_CURVES = {"ec-p256": "ES256", "ec-p384": "ES384", "ec-p521": "ES512"}
+_BASE64URL = re.compile(r"(?:[A-Za-z0-9_-]{4})*(?:[A-Za-z0-9_-]{2,4})")
+#: A server behind a load balancer may reject several nonces in a row.
+_NONCE_ATTEMPTS = 30
+
+
+def encode(data: bytes) -> str:
+    """Base64url without padding."""
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+@contextlib.contextmanager
+def open_account(settings: Mapping) -> Iterator[Account]:
+    """The account of the option ``acme``. The server is not contacted yet.
+
+    Raises:
+        OptionError, HostError: the settings or the account key cannot be used.
+    """
+    if josepy is None:
+        raise OptionError(LIBRARY_MISSING)
+    if bool(settings["eab_key_id"]) != bool(settings["eab_hmac_key"]):
+        raise OptionError("acme.eab_key_id, acme.eab_hmac_key: give both or neither")
+    if settings["eab_hmac_key"] and not _BASE64URL.fullmatch(settings["eab_hmac_key"].rstrip("=")):
+        raise OptionError("acme.eab_hmac_key: it must be base64url, as the CA provides it")
+    with contextlib.closing(AcmeConnection(settings["directory"], settings["ca_cert"], settings["timeout"])) as server:
+        yield Account(server, settings)
+
+
+def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
+    """The JWK and its signature algorithm."""
+    if is_token(path) or "pkcs11:" in path:
+        raise OptionError("acme.account_key: keys on tokens are unsupported; name a key file on the controller")
+    facts = key_files.read_facts(path, passphrase)
+    if facts is None:
+        raise KeyNotFound(
+            f"acme.account_key: there is no key at {path} on the controller; restore it, or generate one with "
+            "private_key (docs/acme.md)"
+        )
+    if facts.bound_usage in NONSIGNING:
+        raise OptionError(f"acme.account_key: {path} is a decryption key; generate one with usage: authentication")
+    key = key_files.read_private_key(path, passphrase, "acme.account_key")
+    if facts.algorithm in _CURVES:
+        return josepy.JWKEC(key=key), getattr(josepy, _CURVES[facts.algorithm])
+    if facts.algorithm.startswith("rsa-"):
+        return josepy.JWKRSA(key=key), josepy.RS256
+    raise OptionError(f"acme.account_key: {facts.algorithm} is unsupported; use RSA or {', '.join(_CURVES)}")
+
+
+class Account:
+    """Signs HTTP requests to one server."""
+
+    def __init__(self, server: AcmeConnection, settings: Mapping) -> None:
+        self.server = server
+        self._settings = settings
+        self._key, self._algorithm = _read_key(settings["account_key"], settings["account_key_passphrase"])
+        self._url: str | None = None
+        self._nonce = ""
+
+    @property
+    def thumbprint(self) -> str:
+        """Of the public key (RFC 7638)."""
+        return encode(self._key.thumbprint())
+
+    def find(self) -> bool:
+        """Whether the server has an account for this key; if so, it signs from now on."""
+        if self._url is None:
+            answer = self.post(self.server.directory.get("newAccount"), {"onlyReturnExisting": True})
+            if answer.error_type != "accountDoesNotExist":
+                self._accept(answer)
+        return self._url is not None
+
+    def register(self) -> None:
+        """Create the account unless it exists. An external account binding may be valid only once."""
+        if self.find():
+            return
+        directory, settings = self.server.directory, self._settings
+        meta = directory["meta"] if isinstance(directory.get("meta"), Mapping) else {}
+        if meta.get("termsOfService") and not settings["terms_agreed"]:
+            terms = show(str(meta["termsOfService"])[:200])
+            raise OptionError(f"acme.terms_agreed: read the CA's terms of service at {terms}, and set it to true")
+        if meta.get("externalAccountRequired") and not settings["eab_key_id"]:
+            raise OptionError("acme.eab_key_id, acme.eab_hmac_key: this CA requires them; get them from its operator")
+        payload = {"termsOfServiceAgreed": settings["terms_agreed"], "contact": settings["contact"]}
+        if settings["eab_key_id"]:
+            payload["externalAccountBinding"] = messages.ExternalAccountBinding.from_data(
+                self._key.public_key(), settings["eab_key_id"], settings["eab_hmac_key"].rstrip("="), directory
+            )
+        self._accept(self.post(directory.get("newAccount"), {name: value for name, value in payload.items() if value}))
+
+    def _accept(self, answer: AcmeAnswer) -> None:
+        if not answer.ok or not answer.headers.get("Location"):
+            raise IssuerRefused(
+                f"{self.server.url} refuses the account ({answer.problem}); check acme.account_key, acme.contact and "
+                "the external account binding"
+            )
+        self._url = answer.headers["Location"]
+
+    def post(self, url: Any, payload: Mapping | None = None) -> AcmeAnswer:
+        """A signed HTTP request, with retries; without a payload it is a POST-as-GET."""
+        content = b"" if payload is None else json.dumps(payload).encode()
+        for dummy in range(_NONCE_ATTEMPTS):
+            answer = self.server.retry(lambda: self._post_once(url, content))
+            if answer.error_type != "badNonce":
+                break
+        return answer
+
+    def _post_once(self, url: Any, content: bytes) -> AcmeAnswer:
+        if not self._nonce:
+            answer = self._keep_nonce(self.server.send("HEAD", self.server.directory.get("newNonce")))
+            if not answer.ok:
+                return answer
+        if not self._nonce:
+            raise FormatError(f"{self.server.url} sent no valid Replay-Nonce; check that no proxy removes this header")
+        nonce, self._nonce = self._nonce, ""
+        signed = jws.JWS.sign(content, self._key, self._algorithm, josepy.b64decode(nonce), str(url), self._url)
+        return self._keep_nonce(self.server.send("POST", url, signed.json_dumps()))
+
+    def _keep_nonce(self, answer: AcmeAnswer) -> AcmeAnswer:
+        nonce = answer.headers.get("Replay-Nonce", "")
+        self._nonce = nonce if _BASE64URL.fullmatch(nonce) else ""
+        return answer

@@ -1,0 +1,216 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""HTTPS to an ACME server (RFC 8555), whose answers are untrusted.
+
+- Every URL must be HTTPS, with a verified certificate. Redirects are not followed.
+- Answers are limited in size, and all waiting by one deadline. ``Retry-After`` is obeyed; if it is past the deadline,
+  the task fails at once.
+
+The client of the library ``acme`` is not used for this: it retries a bad nonce only once, ignores ``Retry-After`` in
+errors, and follows redirects.
+"""
+
+from __future__ import annotations
+
+import datetime
+import email.utils
+import functools
+import json
+import os
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import urlsplit
+from urllib.request import getproxies_environment
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    IssuerUnavailable,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import is_loopback
+
+try:
+    import requests
+
+    _HAS_REQUESTS = True
+except ImportError:
+    _HAS_REQUESTS = False
+
+LIBRARY_MISSING = (
+    "acme: this issuer requires the Python library acme on the controller; install what requirements-acme.txt of the "
+    "collection lists"
+)
+_ANSWER_LIMIT = 1_000_000
+_LONGEST_READ = 30.0
+#: Seconds before each retry of a failure that has no Retry-After.
+_PAUSES = (0.5, 1.0, 2.0, 4.0)
+
+
+@dataclass(frozen=True)
+class AcmeAnswer:
+    """An HTTP response; the status is 0 if the connection failed."""
+
+    status: int
+    headers: Mapping[str, str] = field(default_factory=dict)
+    content: bytes = b""
+
+    @property
+    def ok(self) -> bool:
+        """Whether the server did what was asked."""
+        return self.status in (200, 201, 204)
+
+    @functools.cached_property
+    def body(self) -> Mapping[str, Any]:
+        """The JSON object; empty if there is none."""
+        try:
+            value = json.loads(self.content)
+        except (ValueError, RecursionError):
+            return {}
+        return value if isinstance(value, Mapping) else {}
+
+    @property
+    def error_type(self) -> str:
+        """Such as ``badNonce``."""
+        return "" if self.ok else str(self.body.get("type", "")).removeprefix("urn:ietf:params:acme:error:")
+
+    @property
+    def problem(self) -> str:
+        """For a message."""
+        return f"HTTP {self.status} {describe_problem(self.body)}".strip() if self.status else "no connection"
+
+    @property
+    def retry_after(self) -> float | None:
+        """Seconds from now; None if the header is missing or malformed."""
+        text = self.headers.get("Retry-After", "").strip()
+        try:
+            if text.isdigit():
+                return float(int(text))
+            moment = email.utils.parsedate_to_datetime(text)
+            return max(0.0, moment.replace(tzinfo=moment.tzinfo or datetime.timezone.utc).timestamp() - time.time())
+        except (ValueError, OverflowError):
+            return None
+
+
+def describe_problem(document: object) -> str:
+    """A problem document (RFC 7807) and its subproblems, as one printable line."""
+    if not isinstance(document, Mapping):
+        return ""
+    inner = document.get("subproblems")
+    parts = [part for part in (document, *(inner if isinstance(inner, list) else ())) if isinstance(part, Mapping)]
+    texts = [f"{str(part.get('type', '')).rpartition(':')[2]}: {part.get('detail', '')}".strip(": ") for part in parts]
+    return show(" ".join("; ".join(texts).split())[:500])
+
+
+def _is_https(url: object) -> bool:
+    try:
+        parts = urlsplit(url) if isinstance(url, str) and url.isprintable() else None
+    except ValueError:
+        return False
+    return bool(parts and parts.scheme == "https" and parts.hostname and parts.username is None)
+
+
+class AcmeConnection:
+    """One server, named by its directory URL."""
+
+    def __init__(self, url: str, ca_cert: str | None, timeout: int) -> None:
+        if not _HAS_REQUESTS:
+            raise OptionError(LIBRARY_MISSING)
+        if not _is_https(url):
+            raise OptionError("acme.directory: it must be an https:// URL without credentials")
+        if ca_cert and not os.path.exists(ca_cert):
+            raise OptionError(f"acme.ca_cert: {ca_cert} does not exist on the controller")
+        if not 1 <= timeout <= 86400:
+            raise OptionError("acme.timeout: it must be 1 to 86400 seconds")
+        self.url = url
+        self._timeout = timeout
+        self._deadline = time.monotonic() + timeout
+        self._verify = ca_cert or os.environ.get("REQUESTS_CA_BUNDLE") or True
+        self._session = requests.Session()
+        self._session.headers["User-Agent"] = "keyops.lifecycle"
+        # Without proxy variables, urllib on macOS queries the system configuration, which crashes a forked process.
+        self._session.trust_env = bool(getproxies_environment()) and not is_loopback(urlsplit(url).hostname or "")
+
+    def close(self) -> None:
+        """Disconnect."""
+        self._session.close()
+
+    def restart_timeout(self) -> None:
+        """Each certificate has the whole timeout."""
+        self._deadline = time.monotonic() + self._timeout
+
+    @functools.cached_property
+    def directory(self) -> Mapping[str, Any]:
+        """RFC 8555 section 7.1.1."""
+        answer = self.get(self.url)
+        if not answer.ok or "newOrder" not in answer.body:
+            raise IssuerUnavailable(
+                f"acme.directory: {self.url} is not an ACME directory ({answer.problem}); check the URL. Redirects are "
+                "not followed"
+            )
+        return answer.body
+
+    def get(self, url: object) -> AcmeAnswer:
+        """An unauthenticated GET, with retries."""
+        return self.retry(lambda: self.send("GET", url))
+
+    def retry(self, attempt: Callable[[], AcmeAnswer]) -> AcmeAnswer:
+        """The first answer that is not a temporary failure.
+
+        Raises:
+            IssuerUnavailable: there was none.
+        """
+        pauses = iter(_PAUSES)
+        while True:
+            answer = attempt()
+            if answer.status in (429, 503) and answer.retry_after is not None:
+                self.wait(max(answer.retry_after, _PAUSES[0]), f"the end of a pause ({answer.problem})")
+            elif answer.status not in (0, 500, 502, 503, 504):
+                return answer
+            elif pause := next(pauses, None):
+                self.wait(pause, f"an answer ({answer.problem})")
+            else:
+                raise IssuerUnavailable(
+                    f"{self.url} is unavailable ({answer.problem}); check acme.directory and the network, and run again"
+                )
+
+    def wait(self, seconds: float, awaited: str) -> None:
+        """Sleep, or raise IssuerUnavailable if that would pass the deadline."""
+        if time.monotonic() + seconds > self._deadline:
+            raise IssuerUnavailable(
+                f"{self.url}: timed out after at most {self._timeout} seconds while waiting for {awaited}; run again "
+                f"in {max(seconds, 1):.0f} seconds or later, or raise acme.timeout"
+            )
+        time.sleep(seconds)
+
+    def send(self, method: str, url: Any, jws: str | None = None) -> AcmeAnswer:
+        """One HTTP request."""
+        if not _is_https(url):
+            raise FormatError(f"{self.url} named no HTTPS URL where ACME requires one; tell the CA's operator")
+        options: dict[str, Any] = {
+            **{"data": jws, "headers": {"Content-Type": "application/jose+json"} if jws else {}},
+            **{"verify": self._verify, "allow_redirects": False, "stream": True},
+            "timeout": min(_LONGEST_READ, max(1.0, self._deadline - time.monotonic())),
+        }
+        try:
+            with self._session.request(method, url, **options) as response:
+                return AcmeAnswer(response.status_code, response.headers, self._read_content(response))
+        except requests.exceptions.SSLError as error:
+            raise IssuerUnavailable(
+                f"TLS with {show(url[:200])} failed; if the server has a private CA, name that in acme.ca_cert"
+            ) from error
+        except (requests.RequestException, ValueError):  # the latter for host names that cannot be encoded
+            return AcmeAnswer(0)
+
+    def _read_content(self, response: Any) -> bytes:
+        content = bytearray()
+        for part in response.iter_content(1024):
+            content += part
+            if len(content) > _ANSWER_LIMIT:
+                raise FormatError(f"{self.url} sent more than {_ANSWER_LIMIT} bytes; check acme.directory")
+            self.wait(0, "the end of an answer")
+        return bytes(content)

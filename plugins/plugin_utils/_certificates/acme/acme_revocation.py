@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revokes certificates at an ACME server with the account key (RFC 8555 section 7.6). It creates no account.
+
+ACME has no revocation by serial number: the server gets the whole certificate, and revokes it only if it has issued it
+and this account may. A certificate is not even sent if it has no DNS name or IP address, or if the server's renewal
+information does not know it.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
+    Account,
+    encode,
+    open_account,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocations import Outcome
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    note_missing_library(error)
+
+#: RFC 5280 section 5.3.1.
+_REASONS = {"keyCompromise": 1, "cessationOfOperation": 5}
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of acme_revocation."""
+    with open_account(task.params["acme"]) as account:
+
+        def revoke(certificate: Any) -> Outcome:
+            account.server.restart_timeout()
+            if not _may_be_own(account, certificate):
+                return Outcome("unknown")
+            if not account.find():
+                return Outcome("unknown", problem=f"{account.server.url} has no account for acme.account_key")
+            if task.check_mode:
+                return Outcome("revoked", changed=True)
+            return _revoke(account, certificate, task.params["reason"])
+
+        return revocations.revoke_each(task.params["certificates"], revoke)
+
+
+def _may_be_own(account: Account, certificate: Any) -> bool:
+    try:
+        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        return False
+    if not any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in names):
+        return False
+    server = account.server
+    return "renewalInfo" not in server.directory or renewal_information.look_up(server, certificate) is not None
+
+
+def _revoke(account: Account, certificate: Any, reason: str) -> Outcome:
+    payload = {"certificate": encode(certificate.public_bytes(Encoding.DER)), "reason": _REASONS[reason]}
+    answer = account.post(account.server.directory.get("revokeCert"), payload)
+    if answer.ok or answer.error_type == "alreadyRevoked":
+        return Outcome("revoked", changed=answer.ok)
+    problem = f"{account.server.url} does not revoke serial number {certificate.serial_number:x} ({answer.problem})"
+    # Servers differ in which of the two they use for another CA's or another account's certificate.
+    if answer.error_type in ("malformed", "unauthorized"):
+        return Outcome("unknown", problem=problem)
+    raise IssuerRefused(f"{problem}; run again, or ask the CA to revoke it")

@@ -1,0 +1,45 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# issue.yml withdraws the challenges, once the certificates are installed.
+- name: Forget the orders of the previous issuer
+  ansible.builtin.set_fact:
+    __keyops_acme_orders: {}
+    __keyops_issued: {}
+
+- name: Get the certificates from the ACME server
+  block:
+    - name: Order the certificates
+      keyops.lifecycle.acme_order:
+        acme: "{{ __keyops_asked.settings }}"
+        orders: >-
+          {%- set orders = [] -%}
+          {%- for wanted, found in __keyops_uncertified -%}
+          {%- set dummy = orders.append({'request': found.request, 'replaces': (__keyops_renewal_ids | default({})).get(wanted.key)}) -%}
+          {%- endfor -%}
+          {{ orders }}
+      register: __keyops_acme_orders
+      # The others go on; acme_certificates then fails for those that were refused.
+      failed_when: __keyops_acme_orders is not changed
+
+    - name: Publish the challenges
+      ansible.builtin.include_tasks: acme_challenges.yml
+      vars:
+        __keyops_challenge_state: present
+      when: __keyops_challenges | length > 0
+
+    - name: Have the challenges validated, and fetch the certificates
+      keyops.lifecycle.acme_certificates:
+        acme: "{{ __keyops_asked.settings }}"
+        orders: "{{ __keyops_acme_orders.results }}"
+      register: __keyops_issued
+  rescue:
+    - name: Note the failure, and go on with the other certificates and issuers
+      ansible.builtin.set_fact:
+        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_unissued | join(', ') ~ ': ' ~ __keyops_cause] }}"
+      vars:
+        # Not ansible_failed_result: a task of the user's may have hidden it with no_log.
+        __keyops_cause: >-
+          {{ __keyops_issued.msg | default(__keyops_acme_orders.msg if __keyops_acme_orders is not changed
+                                           else 'the challenges were not published; see the failed task') }}

@@ -1,0 +1,136 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Debian's pebble, an ACME server, on loopback. It really validates, and resolves only the names that a test adds."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import secrets
+import socket
+import ssl
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import requests
+import story
+from cryptography import x509
+from openbao_cluster import free_ports, wait
+
+EC_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
+
+
+@dataclass(frozen=True)
+class Pebble:
+    """A running server.
+
+    Attributes:
+        settings: for ``issuer: {acme: ...}``, without ``webroot`` and ``dns_tasks``.
+        dns_url: the management interface of its DNS server, with ``/set-txt`` and ``/clear-txt``.
+    """
+
+    folder: Path
+    settings: dict
+    management_url: str
+    dns_url: str
+
+    @property
+    def root(self) -> Path:
+        """The certificate of its root CA."""
+        return self.folder / "root.pem"
+
+    @property
+    def log(self) -> str:
+        return (self.folder / "pebble.log").read_text()
+
+    def count_orders(self) -> int:
+        return self.log.count("Added order")
+
+    def add_name(self, name: str, address: str) -> None:
+        self.change_dns("add-a", host=f"{name}.", addresses=[address])
+
+    def change_dns(self, command: str, **values: object) -> None:
+        _send("POST", f"{self.dns_url}/{command}", json=values)
+
+    def read_revocation(self, certificate: str) -> int | None:
+        """The reason code of a certificate in PEM; None if it is valid."""
+        serial = x509.load_pem_x509_certificate(certificate.encode()).serial_number
+        url = f"{self.management_url}/cert-status-by-serial/{serial:x}"
+        status = _send("GET", url, verify=self.settings["ca_cert"]).json()
+        return status["Reason"] if status["Status"] == "Revoked" else None
+
+
+def _send(method: str, url: str, **options: object) -> requests.Response:
+    with requests.Session() as session:
+        session.trust_env = False
+        response = session.request(method, url, timeout=60, **options)
+    response.raise_for_status()
+    return response
+
+
+def _listens(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def generate_tls(folder: Path) -> ssl.SSLContext:
+    """Write ``tls.key`` and the self-signed ``tls.pem`` for 127.0.0.1."""
+    files = ("-keyout", folder / "tls.key", "-out", folder / "tls.pem")
+    story.openssl("req", "-x509", *EC_KEY, *files, "-subj", "/CN=ACME", "-addext", "subjectAltName=IP:127.0.0.1")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(folder / "tls.pem", folder / "tls.key")
+    return context
+
+
+@contextlib.contextmanager
+def _running(command: list[str], log: Path, port: int, **environment: str) -> Iterator[None]:
+    with (
+        log.open("wb") as to,
+        subprocess.Popen(command, stdout=to, stderr=to, env={**os.environ, **environment}) as run,
+    ):
+        try:
+            wait(lambda: run.poll() is not None or _listens(port), f"{command[0]} does not start")
+            assert run.poll() is None, log.read_text()
+            yield
+        finally:
+            run.kill()
+
+
+@contextlib.contextmanager
+def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[Pebble]:
+    """A server that requires an external account binding and rejects 30% of all nonces, and an account key."""
+    folder.mkdir(parents=True)
+    generate_tls(folder)
+    story.Machine("controller", folder, folder / "vault.db").run(
+        "private_key", keys=[{"key": str(folder / "account.key"), "usage": "authentication", "algorithm": "ec-p256"}]
+    )
+    port, management, dns, dns_management = free_ports(4)
+    settings = {
+        **{"directory": f"https://127.0.0.1:{port}/dir", "ca_cert": str(folder / "tls.pem")},
+        **{"account_key": str(folder / "account.key"), "terms_agreed": True, "contact": ["mailto:pki@example.com"]},
+        **{"eab_key_id": "fleet", "eab_hmac_key": secrets.token_urlsafe(32)},
+    }
+    config = {
+        **{"listenAddress": f"127.0.0.1:{port}", "managementListenAddress": f"127.0.0.1:{management}"},
+        **{"certificate": settings["ca_cert"], "privateKey": str(folder / "tls.key"), "httpPort": 80, "tlsPort": 443},
+        **{"externalAccountBindingRequired": True, "externalAccountMACKeys": {"fleet": settings["eab_hmac_key"]}},
+    }
+    (folder / "pebble.json").write_text(json.dumps({"pebble": config}))
+    off = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6")]
+    resolver = ["pebble-challtestsrv", f"-dns01=127.0.0.1:{dns}", f"-management=127.0.0.1:{dns_management}", *off]
+    server = ["pebble", "-strict", f"-config={folder / 'pebble.json'}", f"-dnsserver=127.0.0.1:{dns}"]
+    behaviour = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "30"}
+    behaviour["PEBBLE_AUTHZREUSE"] = "100" if reuses_authorizations else "0"
+    with (
+        _running(resolver, folder / "dns.log", dns_management),
+        _running(server, folder / "pebble.log", port, **behaviour),
+    ):
+        wait(lambda: _listens(management), "pebble's management interface does not start")
+        pebble = Pebble(folder, settings, f"https://127.0.0.1:{management}", f"http://127.0.0.1:{dns_management}")
+        pebble.root.write_text(_send("GET", f"{pebble.management_url}/roots/0", verify=settings["ca_cert"]).text)
+        yield pebble

@@ -1,0 +1,78 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An HTTPS server on loopback whose answers a test chooses: for what pebble lacks, and for a CA that misbehaves."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import json
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import josepy
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from pebble import generate_tls
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+
+
+def run_module(name: str, check_mode: bool = False, **options: object) -> dict:
+    """Run one of the ACME modules in this process."""
+    action = importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.action.{name}").ActionModule
+    validated = ArgumentSpecValidator(action.argument_spec).validate(options)
+    assert not validated.error_messages
+    return action.process(ControllerTask(validated.validated_parameters, None, check_mode, "web1", "tester", None))
+
+
+@dataclass
+class Script:
+    """By path, the answers ``(status, body, headers)`` in their order; the last one is repeated.
+
+    Attributes:
+        seen: path and JWS payload of each HTTP request.
+    """
+
+    url: str
+    ca_cert: str
+    answers: dict[str, list[tuple[int, object, dict]]] = field(default_factory=dict)
+    seen: list[tuple[str, dict | None]] = field(default_factory=list)
+
+    def list_payloads(self, path: str) -> list[dict | None]:
+        return [payload for each, payload in self.seen if each == path]
+
+
+class _Handler(BaseHTTPRequestHandler):
+    def answer(self) -> None:
+        script = self.server.script
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        payload = json.loads(sent)["payload"] if sent else ""
+        script.seen.append((self.path, json.loads(josepy.b64decode(payload)) if payload else None))
+        answers = script.answers.get(self.path, [(404, {}, {})])
+        status, body, headers = answers.pop(0) if len(answers) > 1 else answers[0]
+        content = b"" if self.command == "HEAD" else json.dumps(body).encode()
+        self.send_response(status)
+        for name, value in {"Replay-Nonce": "bm9uY2U", "Content-Length": len(content), **headers}.items():
+            self.send_header(name, str(value))
+        self.end_headers()
+        self.wfile.write(content)
+
+    do_GET = do_HEAD = do_POST = answer
+
+
+@contextlib.contextmanager
+def start_scripted(folder: Path) -> Iterator[Script]:
+    folder.mkdir()
+    with ThreadingHTTPServer(("127.0.0.1", 0), _Handler) as server:
+        server.socket = generate_tls(folder).wrap_socket(server.socket, server_side=True)
+        server.script = Script(f"https://127.0.0.1:{server.server_port}", str(folder / "tls.pem"))
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        try:
+            yield server.script
+        finally:
+            server.shutdown()
