@@ -30,6 +30,7 @@ action_groups:
     - agent_certificates
     - agent_post_quantum_key
     - signed_certificates
+    - revoked_certificates
     - vault_certificates
     - key_certificate
     - key_services

@@ -134,6 +134,16 @@ TOKEN = {
     "pin": {"type": "str", "no_log": True},
 }
 
+#: A CA whose key is in a file or on a token.
+CA = {
+    "key": {"type": "str", "required": True, "no_log": False},
+    "key_passphrase": {"type": "str", "no_log": True},
+    "key_pin": {"type": "str", "no_log": True},
+    "certificate": {"type": "path", "required": True},
+    "records": {"type": "path"},
+    "crl_days": {"type": "int", "default": 30},
+}
+
 #: What a certificate request says beside its key's usage.
 REQUESTED = {
     "subject": {"type": "raw"},

@@ -16,26 +16,12 @@ description:
   - A certificate says what its request says. Its serial number is random. The authority's own limits hold, which are
     its end, path length, name constraints and extended key usages. If a request exceeds them, it is rejected, and none
     is signed.
+  - The certificates are recorded in O(records), and the CRL there is refreshed if that is due. If the default directory
+    is read-only, they are issued with a warning instead. A key that was revoked as compromised is refused.
   - Each run signs all requests again. M(keyops.lifecycle.key_certificate) reports which keys need a certificate, and
     puts it beside its key.
   - The role P(keyops.lifecycle.certify#role) uses this module for an C(issuer) with C(authority).
 options:
-  key:
-    description: Key reference of the authority's key, a path or a C(pkcs11:) URI.
-    type: str
-    required: true
-  key_passphrase:
-    description: Passphrase of O(key) in a file.
-    type: str
-  key_pin:
-    description: User PIN of the token that O(key) is on. It is tried once.
-    type: str
-  certificate:
-    description: >-
-      Path of the authority's certificate in PEM. The certificates above it may follow, each after the one that it has
-      signed. They are returned with every certificate, except a root.
-    type: path
-    required: true
   requests:
     description: The requests, each a text in PEM.
     type: list
@@ -52,7 +38,17 @@ options:
     type: list
     elements: str
     default: []
+  crl_url:
+    description: URL where you publish C(crl.der). The certificates name it as their CRL distribution point.
+    type: str
+  ca_issuers_url:
+    description: URL where you publish the CA's certificate, for the authority information access extension.
+    type: str
+  ocsp_url:
+    description: URL of an OCSP responder of yours, for the authority information access extension.
+    type: str
 extends_documentation_fragment:
+  - keyops.lifecycle.ca
   - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
@@ -63,6 +59,7 @@ attributes:
 seealso:
   - module: keyops.lifecycle.csr
   - module: keyops.lifecycle.key_certificate
+  - module: keyops.lifecycle.revoked_certificates
   - module: keyops.lifecycle.vault_certificates
 author:
   - keyops.lifecycle maintainers (@keyops)
@@ -112,16 +109,17 @@ error_class:
   sample: IssuerRefused
 """
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    "key": {"type": "str", "required": True, "no_log": False},
-    "key_passphrase": {"type": "str", "no_log": True},
-    "key_pin": {"type": "str", "no_log": True},
-    "certificate": {"type": "path", "required": True},
+    **_options.CA,
     "requests": {"type": "list", "elements": "str", "required": True},
     "days": {"type": "int", "default": 365},
     "extensions": {"type": "list", "elements": "str", "default": []},
+    "crl_url": {"type": "str"},
+    "ca_issuers_url": {"type": "str"},
+    "ocsp_url": {"type": "str"},
 }
 
 

@@ -33,7 +33,7 @@ HOST_LAYERS = [
     ["_receipts", "_exports"],
     ["_keys", "_statements"],
     ["_usage", "_sealing"],
-    ["_discovery"],
+    ["_discovery", "_ca"],
     ["_data"],
     ["_recovery", "_delivery"],
     ["_membership"],

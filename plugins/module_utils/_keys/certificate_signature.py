@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Signs a certificate with a key in a file, or with one on a token, which signs there."""
+"""Signs a certificate or a CRL with a key in a file or on a token, and verifies signatures of certificates and CSRs."""
 
 from __future__ import annotations
 
@@ -18,9 +18,12 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
+#: Bytes: with MD5 and SHA-1, somebody can have made two certificates for one signature.
+_DIGEST = 28
 
-def sign(builder: x509.CertificateBuilder, key: Any) -> x509.Certificate:
-    """The certificate that the builder describes.
+
+def sign(builder: Any, key: Any) -> Any:
+    """The certificate or CRL that the builder describes.
 
     Args:
         builder: complete.
@@ -32,26 +35,55 @@ def sign(builder: x509.CertificateBuilder, key: Any) -> x509.Certificate:
     return _sign_on_token(builder, key) if getattr(key, "on_token", False) else _in_memory(builder, key)
 
 
-def _in_memory(builder: x509.CertificateBuilder, key: Any) -> x509.Certificate:
+def _in_memory(builder: Any, key: Any) -> Any:
     edwards = isinstance(key, (ed25519.Ed25519PrivateKey, ed448.Ed448PrivateKey))
     return builder.sign(key, None if edwards else hashes.SHA256())
 
 
-def _sign_on_token(builder: x509.CertificateBuilder, key: Any) -> x509.Certificate:
+def _sign_on_token(builder: Any, key: Any) -> Any:
     """The library signs with its own keys only: so a passing one of the same type signs, and the token after it.
 
     What is signed names the kind of signature and neither key, so the token's signature takes the other one's place.
     """
-    sha256 = hashes.SHA256()
+    arguments: tuple
     if isinstance(key, rsa.RSAPrivateKey):
-        made = _in_memory(builder, rsa.generate_private_key(65537, 2048))
-        signature = key.sign(made.tbs_certificate_bytes, padding.PKCS1v15(), sha256)
+        made, arguments = (
+            _in_memory(builder, rsa.generate_private_key(65537, 2048)),
+            (padding.PKCS1v15(), hashes.SHA256()),
+        )
     elif isinstance(key, ec.EllipticCurvePrivateKey):
-        made = _in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
-        signature = key.sign(made.tbs_certificate_bytes, ec.ECDSA(sha256))
+        made, arguments = _in_memory(builder, ec.generate_private_key(ec.SECP256R1())), (ec.ECDSA(hashes.SHA256()),)
     else:
-        made = _in_memory(builder, ed25519.Ed25519PrivateKey.generate())
-        signature = key.sign(made.tbs_certificate_bytes)
-    method = der.read_sequence(made.public_bytes(serialization.Encoding.DER))[1].whole
-    bits = der.write(der.BIT_STRING, b"\0" + signature)
-    return x509.load_der_x509_certificate(der.write(der.SEQUENCE, made.tbs_certificate_bytes + method + bits))
+        made, arguments = _in_memory(builder, ed25519.Ed25519PrivateKey.generate()), ()
+    content, method, dummy = (part.whole for part in der.read_sequence(made.public_bytes(serialization.Encoding.DER)))
+    signed = der.write(der.SEQUENCE, content, method, der.write_bits(key.sign(content, *arguments)))
+    is_certificate = isinstance(builder, x509.CertificateBuilder)
+    return x509.load_der_x509_certificate(signed) if is_certificate else x509.load_der_x509_crl(signed)
+
+
+def is_signed_by(signed: Any, key: Any) -> bool:
+    """Whether the signature verifies (RFC 5280 section 4.1.1.3); not when it cannot be read, or its hash is weak."""
+    try:
+        return _verify(signed, key)
+    # The library's exceptions for what is malformed have no common class: some derive from Exception alone. Whatever
+    # comes of somebody else's bytes, they are not signed by this key then.
+    except Exception:  # noqa: BLE001
+        return False
+
+
+def _verify(signed: Any, key: Any) -> bool:
+    """Verify or raise; False where there is nothing to verify with."""
+    content = getattr(signed, "tbs_certificate_bytes", None) or signed.tbs_certrequest_bytes
+    algorithm = signed.signature_hash_algorithm
+    if algorithm is not None and algorithm.digest_size < _DIGEST:
+        return False
+    if isinstance(key, rsa.RSAPublicKey):
+        used = getattr(signed, "signature_algorithm_parameters", None) or padding.PKCS1v15()
+        key.verify(signed.signature, content, used, algorithm)
+    elif isinstance(key, ec.EllipticCurvePublicKey):
+        key.verify(signed.signature, content, ec.ECDSA(algorithm))
+    elif isinstance(key, (ed25519.Ed25519PublicKey, ed448.Ed448PublicKey)):
+        key.verify(signed.signature, content)
+    else:
+        return False
+    return True

@@ -28,6 +28,7 @@ from types import MappingProxyType
 from typing import Any, ClassVar
 
 from ansible import constants as C
+from ansible.errors import AnsibleConnectionFailure
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
 
@@ -68,6 +69,8 @@ class LifecycleAction(ModuleRunner):
     presumes_vault = False
     #: A missing vault always counts as an empty one; the entry file decides whether that can be right.
     accepts_missing_vault = False
+    #: An unreachable host is a ``HostFailed``, so that the entry file can say what was not done.
+    fails_if_unreachable = False
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
     recorded: ClassVar[tuple[str, ...]] = ()
 
@@ -182,7 +185,12 @@ class LifecycleAction(ModuleRunner):
             arguments["step"] = step
         if relay is not None:
             arguments["relay"] = json.dumps(relay)
-        result = self.run_module(str(self._task.action), arguments, self._variables)
+        try:
+            result = self.run_module(str(self._task.action), arguments, self._variables)
+        except AnsibleConnectionFailure as error:
+            if not self.fails_if_unreachable:
+                raise
+            result = {"msg": f"the host is unreachable: {error}", "error_class": "HostError"}
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)
             raise HostFailed({**result, "failed": True})

@@ -20,10 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import REQUESTED_BY_SIGNER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
+_REVOCATION = ("records", "crl_days", "crl_url", "ca_issuers_url", "ocsp_url")
 #: By kind, the members that must be there, and those that may. What ``tasks`` has is a path.
 _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
     "pki": ({"role"}, {"mount", "days", "vault"}),
-    "authority": ({"key", "certificate"}, {"key_passphrase", "key_pin", "days", "host", "extensions"}),
+    "authority": ({"key", "certificate"}, {"key_passphrase", "key_pin", "days", "host", "extensions", *_REVOCATION}),
     "tasks": (set(), set()),
 }
 #: Not every token can rotate a key, so certificates of keys on tokens are renewed.

@@ -10,6 +10,11 @@
     certificate: "{{ __keyops_asked.settings.certificate }}"
     days: "{{ __keyops_asked.settings.days | default(omit) }}"
     extensions: "{{ __keyops_asked.settings.extensions | default(omit) }}"
+    records: "{{ __keyops_asked.settings.records | default(omit) }}"
+    crl_days: "{{ __keyops_asked.settings.crl_days | default(omit) }}"
+    crl_url: "{{ __keyops_asked.settings.crl_url | default(omit) }}"
+    ca_issuers_url: "{{ __keyops_asked.settings.ca_issuers_url | default(omit) }}"
+    ocsp_url: "{{ __keyops_asked.settings.ocsp_url | default(omit) }}"
     requests: "{{ __keyops_uncertified | map(attribute='1.request') | list }}"
   delegate_to: "{{ __keyops_asked.settings.host | default('localhost') }}"
   register: __keyops_issued

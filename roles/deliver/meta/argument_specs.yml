@@ -37,7 +37,7 @@ argument_specs:
           - C(pki) is a PKI engine of a vault server. It has C(role), and may have C(mount) (V(pki) without it),
             C(days), and C(vault), another server or credential than C(keyops_vault).
           - C(authority) is a key in a file or on a token. It has C(key) and C(certificate), and may have
-            C(key_passphrase), C(key_pin), C(days) and C(extensions), all as in the module signed_certificates. C(host)
+            the other options of the module signed_certificates, except C(requests). C(host)
             names the host of the inventory where they are, which is the controller without it.
           - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
             C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.

@@ -4,24 +4,31 @@
 
 """Certificates signed with an authority's key, which is a file on this host or lies on a token.
 
-1. Every request is checked against the authority's limits (_usage/authority.py) before anything is signed.
-2. In check mode that is all. Nothing on this host is changed in any case.
+1. Every request is checked against the authority's limits (_ca/authority.py) and against the keys that were revoked as
+   compromised, before anything is signed. In check mode that is all.
+2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due.
+
+If the default directory of the records is read-only, step 2 is left out with a warning.
 """
 
 from __future__ import annotations
 
+import contextlib
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import Authority, make_links
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
     IssuerRefused,
     OptionError,
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.authority import Authority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 
 try:
     from cryptography import x509
@@ -35,21 +42,57 @@ def run(task: HostTask) -> FlowResult:
     params = task.params
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
-    content = _files.read_file(params["certificate"], follow_links=True)
+    authority = Authority(_files.read_file(params["certificate"], follow_links=True), params.get("extensions", ()))
+    if params["crl_url"] and not authority.may_sign_crls:
+        raise OptionError("crl_url: the CA certificate lacks the key usage cRLSign; reissue it, or omit crl_url")
+    records = Records(params["records"], params["certificate"], authority.key_id)
+    warnings = _check_records(records, params)
+    writes = not (task.check_mode or warnings)
     with personal_keys.opened(params, ["key"]) as (key,):
-        authority = Authority(content, identity.key_id_of_public_key(key.public_key()), params.get("extensions", ()))
-        builders = [
-            _make_builder(authority, number, pem, params["days"]) for number, pem in enumerate(params["requests"])
-        ]
-        signed = [None if task.check_mode else certificate_signature.sign(builder, key) for builder in builders]
-    return FlowResult(bool(signed), [_make_row(certificate, authority) for certificate in signed])
+        authority.check_key(key)
+        with records.locked() if writes else contextlib.nullcontext():
+            crl = Crl(authority, records, params["crl_days"])
+            revocations = records.read_revocations()
+            crl.check_complete(revocations)
+            builders = _make_builders(authority, params, list(revocations.values()))  # 1
+            signed = [None if task.check_mode else certificate_signature.sign(builder, key) for builder in builders]
+            refreshes = writes and authority.may_sign_crls and crl.is_due(revocations)
+            if writes:  # 2
+                records.add_issued(filter(None, signed))
+            if refreshes:
+                crl.write(revocations, key)
+    rows = [_make_row(certificate, authority) for certificate in signed]
+    return FlowResult(bool(signed) or refreshes, rows, warnings=warnings)
 
 
-def _make_builder(authority: Authority, number: int, pem: str, days: int) -> x509.CertificateBuilder:
+def _check_records(records: Records, params: dict) -> list[str]:
+    """A warning if nothing can be recorded; an error if the task relies on the records."""
     try:
-        return authority.certificate(pem, days)
-    except IssuerRefused as error:
-        raise IssuerRefused(f"requests[{number}]: {error}") from error
+        records.check_writable()
+    except FileError as error:
+        if params["records"] or params["crl_url"]:
+            raise FileError(f"records: {error}") from error
+        return [
+            f"The CA does not record what it issues and cannot revoke ({error}). Set records to a writable directory"
+        ]
+    return []
+
+
+def _make_builders(authority: Authority, params: dict, revocations: list[Revocation]) -> list[x509.CertificateBuilder]:
+    compromised = {one.key_id: one for one in revocations if one.reason == KEY_COMPROMISE}
+    links, builders = make_links(params), []
+    for number, pem in enumerate(params["requests"]):
+        try:
+            key_id, builder = authority.certificate(pem, params["days"], links)
+        except IssuerRefused as error:
+            raise IssuerRefused(f"requests[{number}]: {error}") from error
+        if key_id in compromised:
+            raise IssuerRefused(
+                f"requests[{number}]: the key {key_id[:16]}... was revoked as compromised at "
+                f"{compromised[key_id].revoked_at}, and is never certified again; replace the key"
+            )
+        builders.append(builder)
+    return builders
 
 
 def _make_row(certificate: x509.Certificate | None, authority: Authority) -> dict:

@@ -19,9 +19,9 @@ from cryptography.exceptions import InternalError
 from cryptography.hazmat.primitives import hashes, serialization
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import proof_of_signing as proving
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import signatures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import archive, list_findings
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
@@ -302,7 +302,7 @@ def test_whatever_the_library_raises_of_a_certificate_is_no_proof(audit, vault, 
     key = made.new_key()
     host = _with(_chain(key, 0)[0], key=key)
     host.receipts.append(archive(vault, key))
-    monkeypatch.setattr(signatures, "_verify", fail)
+    monkeypatch.setattr(certificate_signature, "_verify", fail)
     assert "KL011" in [row[0] for row in list_findings(audit({"web1": host}, trust_anchors=[_PEM]))]
     assert not freezes.find_frozen(vault, [made.key_id_of(key)])
 

@@ -30,7 +30,7 @@ SUB_CA = ("keyUsage=critical,keyCertSign,cRLSign", "basicConstraints=critical,CA
 def sign(made: Made, *requests: str, check_mode: bool = False, **options: object) -> list[dict]:
     params = {
         **{"key": str(made.key), "key_passphrase": None, "key_pin": None, "certificate": str(made.certificate)},
-        **{"requests": list(requests), "days": 7, **options},
+        **{"requests": list(requests), "days": 7, "records": None, "crl_days": 30, "crl_url": None, **options},
     }
     return signed_certificates.run(HostTask(params, check_mode)).results
 
@@ -82,6 +82,14 @@ def test_it_ends_with_its_authority(tmp_path: Path) -> None:
     assert moment(row["issued"], "start") >= moment(limit, "start")
     (row,) = sign(short, authorities.request(tmp_path, "web", *SERVER), days=1)
     assert 23 * 3600 < moment(row["issued"], "end") - time.time() <= 24 * 3600
+
+
+def test_backdating_does_not_lengthen_the_validity_period(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    made, later = authority(tmp_path / "long", days=900), times.now() + datetime.timedelta(days=1)
+    monkeypatch.setattr(times, "now", lambda: later)
+    (row,) = sign(made, authorities.request(tmp_path, "web", *SERVER), days=825)
+    assert moment(row["issued"], "start") == later.timestamp() - 3600
+    assert moment(row["issued"], "end") - moment(row["issued"], "start") + 1 == 825 * 86400
 
 
 def test_an_authority_that_has_ended(root: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -223,7 +231,15 @@ def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
     params = {
         **{"key": token.card.uri("card", object="signing"), "key_passphrase": None, "key_pin": token.card.pins["pin"]},
         **{"certificate": str(made.certificate), "requests": [asked], "days": 7},
+        **{"records": None, "crl_days": 30, "crl_url": None},
     }
     done = token.card.call("signed_certificates", **params)
     assert "OK" in verify(made.certificate, done["results"][0]["issued"], *AS_SERVER)
     assert certtool_verifies(made.certificate, done["results"][0]["issued"])
+    options = {
+        name: params[name] for name in ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days")
+    }
+    issued = done["results"][0]["issued"]
+    token.card.call("revoked_certificates", **options, certificates=[issued], reason="keyCompromise")
+    (crl,) = map(str, made.folder.glob("ca-records/*/crl.pem"))
+    assert "certificate revoked" in verify(made.certificate, issued, "-crl_check", "-CRLfile", crl)

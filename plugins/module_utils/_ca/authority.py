@@ -12,9 +12,11 @@ is not known here or was not named by whoever has the authority.
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
+import re
+from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import name_constraints
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerRefused,
@@ -22,11 +24,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
+    certificate_parts,
+    certificate_signature,
+    identity,
+    pem,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     certificate_reading,
     further_extensions,
-    name_constraints,
     request_profiles,
     usages,
 )
@@ -34,64 +40,82 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
 try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.x509.oid import AuthorityInformationAccessOID
 except ImportError as error:
     note_missing_library(error)
 
 #: How far the clocks of those who use a certificate may be behind.
-_BACK = datetime.timedelta(hours=1)
+BACKDATING = datetime.timedelta(hours=1)
 _KNOWN = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
 
 
 class Authority:
     """An authority's certificate, and those above it as far as its file has them."""
 
-    def __init__(self, content: bytes, key_id: str, extensions: Sequence[str] = ()) -> None:
+    def __init__(self, content: bytes, extensions: Sequence[str] = ()) -> None:
         """
         Args:
             content: of the file; the authority's own certificate is the first one.
-            key_id: of the authority's key.
             extensions: dotted OIDs of further ones that a request may ask for.
 
         Raises:
-            OptionError: it is no certificate of an authority with this key that is valid now, or what follows is not
-                the chain above it.
+            OptionError: it is not a CA certificate, or what follows is not the chain above it.
         """
         for oid in extensions:
             further_extensions.check_oid(oid)
         self._extensions = extensions
         self.chain = _read(content)
-        own = self.chain[0]
-        if identity.key_id_of_public_key(own.public_key()) != key_id:
-            raise OptionError("certificate: its first certificate belongs to another key than key")
+        self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
         for certificate, above in zip(self.chain, self.chain[1:]):
             if certificate.issuer != above.subject:
                 raise OptionError("certificate: the authority's own one comes first, then the one above it, and so on")
-        self.begin = max(_read_moment(certificate, "not_valid_before") for certificate in self.chain)
-        self.end = min(_read_moment(certificate, "not_valid_after") for certificate in self.chain)
+        self.begin = max(read_moment(certificate, "not_valid_before") for certificate in self.chain)
+        self.end = min(read_moment(certificate, "not_valid_after") for certificate in self.chain)
+
+    def check_key(self, key: Any) -> None:
+        """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
+        if identity.key_id_of_public_key(key.public_key()) != self.key_id:
+            raise OptionError("certificate: its first certificate belongs to another key than key")
         if not self.begin <= times.now() < self.end:
             raise OptionError(f"certificate: the authority is valid from {self.begin} to {self.end}, and not now")
 
-    def certificate(self, request_pem: str, days: int) -> x509.CertificateBuilder:
-        """What to sign for a request.
+    @property
+    def may_sign_crls(self) -> bool:
+        """Whether verifiers accept a CRL of this CA."""
+        key_usage = _make_extension(self.chain[0], x509.KeyUsage)
+        return key_usage is None or bool(key_usage.crl_sign)
+
+    def has_signed(self, certificate: x509.Certificate) -> bool:
+        """By name and signature, so that it also holds for certificates without a record."""
+        own = self.chain[0]
+        return certificate.issuer == own.subject and certificate_signature.is_signed_by(certificate, own.public_key())
+
+    def certificate(
+        self, request_pem: str, days: int, links: Sequence[x509.ExtensionType] = ()
+    ) -> tuple[str, x509.CertificateBuilder]:
+        """The key ID of a request, and what to sign for it. ``links`` are from ``make_links``.
 
         Raises:
             IssuerRefused: the request does not verify, or is beyond the authority's limits.
         """
         request, content = _read_request(request_pem, self._extensions)
         self._check(request, content)
-        now = times.now()
+        begin = max(times.now() - BACKDATING, self.begin)
         builder = x509.CertificateBuilder(
             self.chain[0].subject, request.subject, request.public_key(), x509.random_serial_number()
         )
-        builder = builder.not_valid_before(max(now - _BACK, self.begin))
-        builder = builder.not_valid_after(min(now + datetime.timedelta(days=days), self.end))
+        # The validity period includes its first and its last second (RFC 5280 section 4.1.2.5).
+        end = begin + datetime.timedelta(days=days, seconds=-1)
+        builder = builder.not_valid_before(begin).not_valid_after(min(end, self.end))
+        own = [x509.SubjectKeyIdentifier.from_public_key(request.public_key()), self.make_key_identifier(), *links]
         for extension in request.extensions:
-            if not isinstance(extension.value, x509.BasicConstraints):
+            if extension.oid not in (x509.BasicConstraints.oid, *(value.oid for value in own)):
                 builder = builder.add_extension(extension.value, extension.critical)
         length = self._find_path_length() if content.certificate_authority else None
         builder = builder.add_extension(x509.BasicConstraints(content.certificate_authority, length), critical=True)
-        own_id = x509.SubjectKeyIdentifier.from_public_key(request.public_key())
-        return builder.add_extension(own_id, critical=False).add_extension(self._make_key_identifier(), critical=False)
+        for value in own:
+            builder = builder.add_extension(value, critical=False)
+        return content.key_id, builder
 
     def _check(self, request: x509.CertificateSigningRequest, content: request_profiles.Content) -> None:
         length = self._find_path_length()
@@ -114,11 +138,30 @@ class Authority:
         lengths = [limit - depth for depth, limit in enumerate(limits) if limit is not None]
         return min(lengths) - 1 if lengths else None
 
-    def _make_key_identifier(self) -> x509.AuthorityKeyIdentifier:
+    def make_key_identifier(self) -> x509.AuthorityKeyIdentifier:
+        """The authority key identifier of what this CA signs."""
         identifier = _make_extension(self.chain[0], x509.SubjectKeyIdentifier)
         if identifier is None:
             identifier = x509.SubjectKeyIdentifier.from_public_key(self.chain[0].public_key())
         return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+
+
+def make_links(options: Mapping[str, Any]) -> list[x509.ExtensionType]:
+    """The extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``; raises OptionError."""
+    urls = {name: options[name] for name in ("crl_url", "ca_issuers_url", "ocsp_url") if options.get(name)}
+    for name, url in urls.items():
+        if not re.fullmatch(r"[a-z]+://[!-~]+", url):
+            raise OptionError(f"{name}: it is not a URL in ASCII; write it like http://pki.example.com/ca.crl")
+    names = {name: x509.UniformResourceIdentifier(url) for name, url in urls.items()}
+    methods = {
+        "ocsp_url": AuthorityInformationAccessOID.OCSP,
+        "ca_issuers_url": AuthorityInformationAccessOID.CA_ISSUERS,
+    }
+    access = [x509.AccessDescription(method, names[name]) for name, method in methods.items() if name in names]
+    links: list[x509.ExtensionType] = [x509.AuthorityInformationAccess(access)] if access else []
+    if "crl_url" in names:
+        links.append(x509.CRLDistributionPoints([x509.DistributionPoint([names["crl_url"]], None, None, None)]))
+    return links
 
 
 def _list_beyond_purposes(limit: x509.ExtendedKeyUsage | None, purposes: Sequence[str]) -> list[str]:
@@ -178,7 +221,7 @@ def _make_extension(signed: Any, kind: Any) -> Any:
     return next((part.value for part in signed.extensions if isinstance(part.value, kind)), None)
 
 
-def _read_moment(certificate: x509.Certificate, name: str) -> datetime.datetime:
+def read_moment(certificate: Any, name: str) -> datetime.datetime:
     """Versions before 42 tell times without their zone, and later ones warn of that."""
     aware = getattr(certificate, f"{name}_utc", None)
     return aware or getattr(certificate, name).replace(tzinfo=datetime.timezone.utc)

@@ -1,0 +1,19 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of revoked_certificates."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.revoked_certificates import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revoked_certificates import run
+
+
+class ActionModule(LifecycleAction):
+    """Revoke certificates where the CA's key is."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    fails_if_unreachable = True

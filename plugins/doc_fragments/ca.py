@@ -1,0 +1,39 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The options that name a CA whose key is in a file or on a token."""
+
+from __future__ import annotations
+
+
+class ModuleDocFragment:
+    DOCUMENTATION = r"""
+options:
+  key:
+    description: Key reference of the CA's key, a path or a C(pkcs11:) URI.
+    type: str
+    required: true
+  key_passphrase:
+    description: Passphrase of O(key) in a file.
+    type: str
+  key_pin:
+    description: User PIN of the token that O(key) is on. It is tried once.
+    type: str
+  certificate:
+    description: >-
+      Path of the CA's certificate in PEM. The certificates above it may follow, each after the one that it has
+      signed. They are returned with every certificate, except a root.
+    type: path
+    required: true
+  records:
+    description:
+      - Directory for what the CA has issued and revoked, and for its CRL. Each CA key has a subdirectory, named by the
+        first 16 digits of its key ID.
+      - The default is C(ca-records) in the directory of O(certificate).
+    type: path
+  crl_days:
+    description: Days from the signing of a CRL to its C(nextUpdate). A new CRL is due after a third of them.
+    type: int
+    default: 30
+"""

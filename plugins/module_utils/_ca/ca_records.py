@@ -1,0 +1,126 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a CA has issued and revoked: one file for each, in the CA's directory (docs/formats.md).
+
+Whoever changes the directory holds its lock. A revocation is never removed, and the CRL is derived from these files,
+so a run that is killed between the two is completed by the next one. Everything here is public.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterable, Iterator
+from dataclasses import asdict, dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders, _locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FormatError,
+    StateError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+KEY_COMPROMISE = "keyCompromise"
+REASONS = (KEY_COMPROMISE, "cessationOfOperation")
+_FORMAT = "keyops-revoked/1"
+_FIELDS = dict.fromkeys(("serial", "key_id", "reason", "revoked_at"), str)
+#: Seconds: all hosts of a play may ask one CA at once.
+_PATIENCE = 300.0
+
+
+@dataclass(frozen=True)
+class Revocation:
+    """One revoked certificate; ``serial`` is in hexadecimal."""
+
+    serial: str
+    key_id: str
+    reason: str
+    revoked_at: str
+
+
+class Records:
+    """The directory of one CA key."""
+
+    def __init__(self, option: str | None, certificate_path: str, key_id: str) -> None:
+        """``option`` is ``records``. The key ID in the path keeps CAs apart that share it."""
+        default = os.path.join(os.path.realpath(os.path.dirname(certificate_path)), "ca-records")
+        self.path = os.path.join(os.path.abspath(option or default), key_id[:16])
+
+    @contextlib.contextmanager
+    def locked(self) -> Iterator[None]:
+        """Create the directory if necessary, and keep other runs out; raises FileError."""
+        for name in ("issued", "revoked"):
+            _folders.make_folder(os.path.join(self.path, name), 0o755)
+        with _locks.hold(self.path, ["ca"], _PATIENCE, _explain_blocked):
+            yield
+
+    def check_writable(self) -> None:
+        """Raise FileError if this process cannot write the directory, or create it."""
+        path = self.path
+        while not os.path.lexists(path):
+            path = os.path.dirname(path)
+        _folders.check_writable(path)
+        if os.path.lexists(self.path) and os.stat(self.path).st_uid not in (0, os.geteuid()):
+            raise FileError(f"{self.path}: the directory belongs to another user")
+
+    def add_issued(self, certificates: Iterable[x509.Certificate]) -> None:
+        """Record certificates, durably."""
+        files = []
+        for certificate in certificates:
+            name = f"{identity.key_id_of_public_key(certificate.public_key())}-{certificate.serial_number:x}.pem"
+            content = certificate.public_bytes(serialization.Encoding.PEM)
+            files.append(_files.NewFile(os.path.join(self.path, "issued", name), content, 0o644))
+        _files.write_new(files)
+
+    def list_issued(self) -> list[tuple[str, str]]:
+        """Key ID and serial number of each recorded certificate."""
+        names = (name.removesuffix(".pem").partition("-") for name in self._list("issued", ".pem"))
+        return [(key_id, serial) for key_id, dummy, serial in names]
+
+    def add_revocations(self, revocations: Iterable[Revocation]) -> None:
+        """Record revocations, durably; each replaces an earlier one of its certificate."""
+        files = []
+        for revocation in revocations:
+            path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
+            files.append(_files.NewFile(path, canonical.dumps({"format": _FORMAT, **asdict(revocation)}), 0o644))
+        _files.replace_all(files)
+
+    def read_revocations(self) -> dict[str, Revocation]:
+        """By serial number; raises StateError if one is damaged."""
+        paths = (os.path.join(self.path, "revoked", name) for name in self._list("revoked", ".json"))
+        return {revocation.serial: revocation for revocation in map(_read_revocation, paths)}
+
+    def _list(self, part: str, ending: str) -> list[str]:
+        path = os.path.join(self.path, part)
+        try:
+            return sorted(name for name in os.listdir(path) if name.endswith(ending))
+        except FileNotFoundError:
+            return []
+        except OSError as error:
+            raise _folders.explain_error(error, path) from error
+
+
+def _explain_blocked(_subject: str, holder: str) -> FileError:
+    return FileError(f"the CA's records are locked by {holder}; run again later")
+
+
+def _read_revocation(path: str) -> Revocation:
+    try:
+        value = canonical.load_object(_files.read_file(path), _FORMAT, _FIELDS)
+        times.parse(value["revoked_at"])
+        if value["reason"] not in REASONS or int(value["serial"], 16) <= 0:
+            raise FormatError("its reason or serial number is invalid")
+    except (FormatError, ValueError) as error:
+        raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
+    return Revocation(**{name: value[name] for name in _FIELDS})

@@ -1,0 +1,112 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The CRL of a CA (RFC 5280 section 5), as ``crl.pem`` and ``crl.der`` in the directory of its records.
+
+A new one is due when the revocations have changed, or a third of the present one's period has passed. A CRL is never
+replaced by one that lacks any of its entries: that would make a revoked certificate valid again.
+"""
+
+from __future__ import annotations
+
+import datetime
+import os
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import BACKDATING, Authority, read_moment
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    StateError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    note_missing_library(error)
+
+_LIMIT = 256 * 1024 * 1024
+
+
+class Crl:
+    """The present CRL and its successor. Use it while the records are locked."""
+
+    def __init__(self, authority: Authority, records: Records, days: int) -> None:
+        """Raises OptionError for ``days``, and StateError if the CRL cannot be read."""
+        if not 1 <= days <= 3650:
+            raise OptionError("crl_days: it must be 1 to 3650")
+        self._authority, self._period = authority, datetime.timedelta(days=days)
+        self.path, self._der_path = (os.path.join(records.path, name) for name in ("crl.pem", "crl.der"))
+        found = _files.read_existing(self.path, _LIMIT)
+        try:
+            self._present = x509.load_pem_x509_crl(found.content) if found else None
+            self._entries = {f"{entry.serial_number:x}": _read_reason(entry) for entry in self._present or ()}
+        except ValueError as error:
+            raise StateError(f"{self.path} is damaged: remove it and run again") from error
+
+    @property
+    def next_update(self) -> str | None:
+        """Of the present CRL, if there is one."""
+        return None if self._present is None else times.write_time(read_moment(self._present, "next_update"))
+
+    def check_complete(self, revocations: Mapping[str, Revocation]) -> None:
+        """Raise StateError if the records have lost a revocation that the CRL has."""
+        if lost := sorted(self._entries.keys() - revocations.keys()):
+            raise StateError(
+                f"{self.path} lists the serial number {lost[0]}, and the CA's records do not: restore the directory "
+                "revoked from a backup"
+            )
+
+    def list_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:
+        """The revocations that the CRL lacks, or has with another reason."""
+        return [one for serial, one in revocations.items() if self._entries.get(serial) != one.reason]
+
+    def is_due(self, revocations: Mapping[str, Revocation]) -> bool:
+        """Whether ``write`` is needed."""
+        if self._present is None or self.list_unlisted(revocations):
+            return True
+        copy = _files.read_existing(self._der_path, _LIMIT)
+        if copy is None or copy.content != self._present.public_bytes(Encoding.DER):
+            return True
+        left = read_moment(self._present, "next_update") - times.now()
+        return (
+            not self._period * 2 / 3 < left <= self._period or self._present.issuer != self._authority.chain[0].subject
+        )
+
+    def write(self, revocations: Mapping[str, Revocation], key: Any) -> None:
+        """Sign a new CRL and replace both files."""
+        now = times.now()
+        builder = x509.CertificateRevocationListBuilder(
+            self._authority.chain[0].subject, revoked_certificates=list(map(_make_entry, revocations.values()))
+        )
+        # Backdated for slow clocks, but no entry may be later than its CRL (RFC 5280 section 5.1.2.4).
+        issued = max([now - BACKDATING, *(times.parse(one.revoked_at) for one in revocations.values())])
+        builder = builder.last_update(issued).next_update(now + self._period)
+        builder = builder.add_extension(self._authority.make_key_identifier(), critical=False)
+        # The time keeps the numbers increasing even if the last CRL was lost.
+        number = max(int(now.timestamp()), self._read_number() + 1)
+        signed = certificate_signature.sign(builder.add_extension(x509.CRLNumber(number), critical=False), key)
+        forms = ((self.path, Encoding.PEM), (self._der_path, Encoding.DER))
+        _files.replace_all([_files.NewFile(path, signed.public_bytes(form), 0o644) for path, form in forms])
+        self._present = signed
+
+    def _read_number(self) -> int:
+        extensions = () if self._present is None else self._present.extensions
+        return next((part.value.crl_number for part in extensions if isinstance(part.value, x509.CRLNumber)), 0)
+
+
+def _read_reason(entry: x509.RevokedCertificate) -> str | None:
+    return next((part.value.reason.value for part in entry.extensions if isinstance(part.value, x509.CRLReason)), None)
+
+
+def _make_entry(revocation: Revocation) -> x509.RevokedCertificate:
+    builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial, 16))
+    builder = builder.revocation_date(times.parse(revocation.revoked_at))
+    return builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False).build()

@@ -1,0 +1,116 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revoke certificates with a CA's key, and keep its CRL current."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: revoked_certificates
+short_description: Revoke certificates with a CA's key, and keep its CRL current
+version_added: 0.1.0
+description:
+  - Runs where the CA's key is, in a file or on a PKCS#11 token. Delegate the task to that host.
+  - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing
+    them is up to you.
+  - Without O(certificates) it refreshes the CRL if that is due.
+options:
+  certificates:
+    description: The certificates to revoke, each a text in PEM. Those of other issuers are reported and skipped.
+    type: list
+    elements: str
+    default: []
+  reason:
+    description:
+      - The reason code in the CRL.
+      - V(keyCompromise) also revokes the other recorded certificates of the same keys, and the CA never certifies
+        these keys again. It replaces an earlier reason.
+    type: str
+    choices: [keyCompromise, cessationOfOperation]
+    default: cessationOfOperation
+extends_documentation_fragment:
+  - keyops.lifecycle.ca
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.no_diff
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.signed_certificates
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Revoke the certificate of a stolen key
+  keyops.lifecycle.revoked_certificates:
+    key: /srv/ca/ca.key
+    certificate: /srv/ca/ca.pem
+    certificates: ["{{ lookup('ansible.builtin.file', 'web.pem') }}"]
+    reason: keyCompromise
+  delegate_to: ca.example.com
+"""
+
+RETURN = r"""
+results:
+  description: One item per item of O(certificates), in the same order. The task fails if one has failed.
+  returned: unless an option is invalid
+  type: list
+  elements: dict
+  contains:
+    digest:
+      description: SHA-256 of the certificate's DER, in hexadecimal.
+      type: str
+      returned: always
+    state:
+      description: V(revoked) if the CRL lists it, V(unknown) if this CA did not sign it, or V(failed).
+      type: str
+      returned: always
+    changed:
+      description: Whether this task added it to the CRL, or changed its reason.
+      type: bool
+      returned: always
+    problem:
+      description: Why it failed, or V(null).
+      type: str
+      returned: always
+serials:
+  description: All serial numbers that this task added to the CRL or whose reason it changed, in hexadecimal.
+  returned: with RV(crl)
+  type: list
+  elements: str
+crl:
+  description: Path of the CRL in PEM. C(crl.der) is in the same directory.
+  returned: on success, unless all certificates are of other issuers
+  type: str
+next_update:
+  description: When the CRL expires. V(null) in check mode if there is none yet.
+  returned: with RV(crl)
+  type: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+  sample: IssuerRefused
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+
+ARGUMENT_SPEC = {
+    **_options.CA,
+    "certificates": {"type": "list", "elements": "str", "default": []},
+    "reason": {"type": "str", "choices": ["keyCompromise", "cessationOfOperation"], "default": "cessationOfOperation"},
+}
+
+
+def main() -> None:
+    """Run the flow."""
+    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import revoked_certificates
+
+    run_module(ARGUMENT_SPEC, revoked_certificates.run)
+
+
+if __name__ == "__main__":
+    main()
