@@ -32,6 +32,7 @@ action_groups:
     - signed_certificates
     - revoked_certificates
     - vault_certificates
+    - vault_revocation
     - key_certificate
     - key_services
     - requester_certificate
@@ -74,6 +75,7 @@ action_groups:
     - provisioned_keys
     - csr
     - vault_certificates
+    - vault_revocation
     - key_certificate
     - key_archive
     - key_archive_info
