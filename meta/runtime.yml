@@ -33,6 +33,7 @@ action_groups:
     - acme_certificates
     - acme_revocation
     - signed_certificates
+    - revoked_certificates
     - vault_certificates
     - vault_revocation
     - key_certificate
