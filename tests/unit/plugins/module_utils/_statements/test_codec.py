@@ -46,7 +46,8 @@ def stored(request, tmp_path_factory):
 
 
 def test_stored_statements_are_written_again_byte_for_byte(stored):
-    assert {kind.FORMAT for kind in set(KINDS.values()) - dict(stored).keys()} == {"destruction", "recovered-data"}
+    absent = {"destruction", "recovered-data", "answer"}  # two are files, and no release has written the third
+    assert {kind.FORMAT for kind in set(KINDS.values()) - dict(stored).keys()} == absent
     for kind, payload in stored:
         statement = kind.parse(payload)
         if b'"keyops-handover/2"' in payload:
