@@ -77,4 +77,4 @@
       {{ __keyops_switch.results | selectattr('state', 'eq', 'waiting') | map(attribute='problem') | join('; ') }}. The old
       keys stay in use. Get valid certificates from the CA and run again.
     quiet: true
-  when: not ansible_check_mode if keyops_rotation_certify is defined else __keyops_switch.refused_certificates | length > 0
+  when: (not ansible_check_mode if keyops_rotation_certify is defined else __keyops_switch.refused_certificates | length > 0)
