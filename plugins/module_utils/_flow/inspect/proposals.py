@@ -136,7 +136,7 @@ def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
     if found.key.container in _UNSUPPORTED:
         return _UNSUPPORTED[found.key.container]
     if found.place.path in host.partly_closed:
-        return "a part of it uses RC2, RC4 or another password; rewrite it with keytool -importkeystore"
+        return "a part of it uses another password or an unsupported cipher; rewrite it with openssl pkcs12"
     if found.part is not None:
         how = " (keytool -importkeystore -srcalias)" if found.key.container == "pkcs12" else ""
         return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{how}"

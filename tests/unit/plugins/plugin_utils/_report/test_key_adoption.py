@@ -117,13 +117,16 @@ def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc
 
 
 def test_keystores_that_provision_would_refuse(etc, tmp_path):
-    for name, extensions, more in (("mail", ["keyUsage=keyAgreement"], []), ("rc2", TLS, ["-legacy"])):
+    for name, extensions, more in (
+        ("mail", ["keyUsage=keyAgreement"], []),
+        ("odd", TLS, ["-certpbe", "CAMELLIA-128-CBC"]),
+    ):
         pair = issue(tmp_path / name, *extensions)
         files = ("-in", pair.certificate, "-inkey", pair.key, "-out", etc / f"{name}.p12")
         existing_keys.run("openssl", "pkcs12", "-export", *files, "-passout", "pass:changeit", *more)
     store = ("-keystore", add_to_keystore(etc / "secret.p12"), "-storepass", "changeit")
     existing_keys.run("keytool", "-genseckey", *store, "-alias", "aes", "-keyalg", "AES", "-keysize", 128)
-    assert list_left_out(adopt(etc)) == ["mail.p12", "rc2.p12", "secret.p12"]
+    assert list_left_out(adopt(etc)) == ["mail.p12", "odd.p12", "secret.p12"]
 
 
 def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_path):
