@@ -63,6 +63,8 @@ action_groups:
     - key_recovery
     - key_rotation
     - key_rotation_info
+    - key_compromise
+    - host_retirement
     - data_recovery
     - data_recovery_info
     - lifecycle_log_info
@@ -103,6 +105,9 @@ action_groups:
     - key_recovery
     - key_rotation
     - key_rotation_info
+    - key_adoption
+    - key_compromise
+    - host_retirement
     - data_recovery
     - lifecycle_log_info
     - lost_key_info

@@ -17,3 +17,5 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
     _requires_connection = False
+    accepts_missing_vault = True
+    only_reads_vault = True

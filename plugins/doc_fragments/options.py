@@ -87,3 +87,21 @@ options:
       tried once.
     type: str
 """
+
+    REVOCATIONS = r"""
+options:
+  reason:
+    description: Why, for the event log.
+    type: str
+    required: true
+  revoked:
+    description: What the issuers have done with RV(ignore:to_revoke), each row with C(digest), C(state) and C(problem).
+    type: list
+    elements: dict
+    default: []
+  revoked_by_hand:
+    description: Serial numbers, in hexadecimal, of certificates that you have had revoked yourself.
+    type: list
+    elements: str
+    default: []
+"""

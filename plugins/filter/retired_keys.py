@@ -13,7 +13,7 @@ version_added: 0.1.0
 description:
   - Returns an item with C(state=absent) for each old key whose time is over.
 author: keyops.lifecycle maintainers (@keyops)
-positional: keys
+positional: keys, key_ids
 options:
   _input:
     description: The results of M(keyops.lifecycle.key_rotation_info).
@@ -25,6 +25,10 @@ options:
     type: list
     elements: dict
     required: true
+  key_ids:
+    description: Return the old keys with these IDs instead, if their rotation is complete.
+    type: list
+    elements: str
 """
 
 EXAMPLES = r"""
@@ -43,7 +47,7 @@ _value:
 from collections.abc import Mapping, Sequence
 
 
-def retired_keys(rows: Sequence[Mapping], keys: Sequence[Mapping]) -> list[dict]:
+def retired_keys(rows: Sequence[Mapping], keys: Sequence[Mapping], key_ids: Sequence[str] | None = None) -> list[dict]:
     """An item for each old key whose time is over; it has the passphrase or PIN of the key that replaced it.
 
     Args:
@@ -55,11 +59,12 @@ def retired_keys(rows: Sequence[Mapping], keys: Sequence[Mapping]) -> list[dict]
     }
     bundles = {item["key"] for item in keys if item.get("certificate") == item["key"]}
     return [
-        {"key": old["key"], "state": "absent", **secrets[row["key"]]}
+        {"key": old["key"], "state": "absent", **secrets.get(row["key"], {})}
+        | ({"destroy_unarchived": True} if old.get("expendable") else {})
         | ({"certificate": old["key"]} if row["key"] in bundles else {})
         for row in rows
         for old in row["old"]
-        if old["retire"]
+        if (old["retire"] if key_ids is None else old["key_id"] in key_ids and row["state"] == "current")
     ]
 
 

@@ -246,6 +246,14 @@ class FrozenRefused(ArchiveRefusal):
     """The key is frozen: the vault holds evidence that it signed; or its archive was destroyed."""
 
 
+class BannedRefused(Refusal):
+    """The key was reported as compromised. It can still be recovered, and is never used again."""
+
+
+class HostRefused(Refusal):
+    """The host was reported as compromised or retired, or made its recovery request before it was rebuilt."""
+
+
 class DestroyedRefused(ArchiveRefusal):
     """The key's archive was destroyed under dual control; its numbers stay taken."""
 

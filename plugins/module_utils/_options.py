@@ -89,6 +89,13 @@ RECOVERY_GROUPS: dict = {
 #: The groups of all hosts, for modules that only compare the vault with them.
 PRESENT_GROUPS: dict = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
 
+#: Of modules that take keys out of use.
+REVOCATIONS: dict = {
+    "reason": {"type": "str", "required": True},
+    "revoked": {"type": "list", "elements": "dict", "default": []},
+    "revoked_by_hand": {"type": "list", "elements": "str", "default": []},
+}
+
 #: The ML-KEM key of a recovery agent on its own machine.
 POST_QUANTUM_KEY: dict = {
     "post_quantum_key": {"type": "path", "no_log": False},

@@ -30,6 +30,7 @@ options:
     type: path
     required: true
 extends_documentation_fragment:
+  - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.private_key_info
@@ -77,9 +78,11 @@ error_class:
   type: str
 """
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
 
 ARGUMENT_SPEC = {
+    **_options.VAULT,
     "found": {"type": "dict", "required": True},
     "adopt_dir": {"type": "path", "required": True},
 }

@@ -59,8 +59,9 @@ ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/",
 
 #: The subjects in plugin_utils. A file imports its own and earlier ones; a module's entry file may import any.
 SUBJECTS = [
-    *("_vault", "_log", "_ansible", "_policy", "_certificates", "_archive", "_approvals", "_membership"),
+    *("_vault", "_log", "_standing", "_ansible", "_policy", "_certificates", "_archive", "_approvals", "_membership"),
     *("_retention", "_escrow", "_copies", "_keys", "_recovery", "_status", "_audit", "_report", "_letters"),
+    "_incidents",
 ]
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 

@@ -105,6 +105,19 @@ def freeze(key_id: str, number: int) -> str:
     return f"freezes/{key_id}/{number}"
 
 
+def ban(key_id: str) -> str:
+    """This and the next are below ``freezes/``, which every duty's policy on a vault server has always let it read."""
+    return f"freezes/ban/{key_id}"
+
+
+def host_state(host_digest: str, number: int) -> str:
+    return f"freezes/host/{host_digest}/{number}"
+
+
+#: Notes about keys in use, below ``signing/`` for the same reason.
+KNOWN_CERTIFICATES, REPLACED_KEYS, REVOKED = "signing/certificate/", "signing/replaced/", "signing/revoked/"
+
+
 def hold(key_id: str, number: int) -> str:
     return f"holds/{key_id}/{number}"
 

@@ -9,10 +9,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostRefused, ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
@@ -42,6 +45,19 @@ def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
     """The key IDs in a request, unverified: only to know what to fetch; the agent's machine verifies the request."""
     with _naming(request_id):
         return list(RecoveryRequest.read_unverified(envelope).key_ids)
+
+
+def require_standing(vault: Vault, envelope: bytes | None) -> None:
+    """Raise a refusal for a request that is void, or that a banned key has signed. Others verify it."""
+    try:
+        request = RecoveryRequest.read_unverified(envelope or b"")
+        signer = key_id_of_certificate(request.requester_certificate)
+    except FormatError:
+        return
+    host_states.require_in_service(vault, request.host)
+    if host_states.read(vault, request.host).voids(request.created):
+        raise HostRefused(f"the request is void: {show(request.host)} made it before it was rebuilt. Make a new one")
+    bans.refuse(vault, {"the requester's key": signer})
 
 
 def _explain_missing(vault: Vault) -> str:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     current_revisions,
     destroyed_archives,
@@ -53,6 +53,7 @@ def read(vault: Vault, request_id: str, key_ids: list[str], for_agent: str | Non
     Args:
         for_agent: name of the agent whose shares are fetched; None: sealed keys are fetched instead.
     """
+    stored_requests.require_standing(vault, vault.read([paths.request(request_id)]).get(paths.request(request_id)))
     walked = records.walk(vault, key_ids)
     frozen = freezes.find_frozen(vault, key_ids, walked)
     # Of a key whose freezes are lifted for some revisions, the others stay shut.

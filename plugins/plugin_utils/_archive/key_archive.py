@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     to_seal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
@@ -80,6 +81,7 @@ def run(task: ControllerTask, owners: Mapping[str, str] | None = None) -> dict:
     params = task.params
     refuse_blanks([params["key_owner"]], "key_owner")  # keys that have such an owner can still be asked for
     groups, recipients, without_layer = read_groups(params)
+    host_states.require_in_service(task.vault, task.host)
     expected = lost_keys.find_belonging(task.vault, task.host, [item["key"] for item in params["keys"]], task.expected)
     with task.log.refusals_recorded("archive", []):
         _check_policy(task, params["keys"], groups, without_layer)

@@ -21,7 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     weak_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import ARCHIVED_KEY_SIGNS
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
+    ARCHIVED_KEY_SIGNS,
+    KEY_BANNED,
+    KEY_RETURNED,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     CertificateSeen,
     Finding,
@@ -36,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_s
     find_evidence,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 @dataclass(frozen=True)
@@ -112,6 +117,7 @@ def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, wanted: Want
     )
     if vault:
         findings += vault.findings
+        findings += _find_discarded(all_keys, vault)
         findings += fleet_findings.find_lost_keys(hosts, vault, wanted.inventory)
         findings += fleet_findings.find_receipts_without_record(hosts, vault)
         findings += agent_findings.find_agent_problems(vault, wanted.recovery_groups, wanted.moment)
@@ -157,6 +163,19 @@ def _gather_signing(
         if evidence:
             signing[key_id] = evidence
     return signing
+
+
+def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[Finding]:
+    for key, key_id in ((key, key.key_id) for key in all_keys if key.key_id):
+        if key_id in vault.banned:
+            yield Finding(KEY_BANNED, key.host, key.place, key_id, "whoever has its copy can use it")
+        elif (
+            key.declared
+            and vault.replacements
+            and not key_notes.is_kept_for_reading(key.place, key_id)
+            and key_notes.locate_replacement(key_id, key.host) in vault.replacements
+        ):
+            yield Finding(KEY_RETURNED, key.host, key.place, key_id, "a rotation on this host had replaced it")
 
 
 def _find_registered(key_id: str, vault: VaultSeen | None) -> Iterator[Evidence]:

@@ -217,6 +217,14 @@ CERTIFICATE_EXPIRING = Kind(
     *("KL042", "certificate-expiring", "medium", "Certificate of a declared key that expires soon"),
     "Renew it before it expires: the playbook provision does if the key has an issuer.",
 )
+KEY_BANNED = Kind(
+    *("KL043", "key-banned", "critical", "Key that was reported as compromised"),
+    "Run the playbook compromise with its key ID, which replaces it or says what to do with this copy.",
+)
+KEY_RETURNED = Kind(
+    *("KL044", "key-returned", "high", "Key in use that a rotation had replaced"),
+    "Find out what brought it back, such as a restore of files, and rotate it again by its key ID.",
+)
 
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))
 BY_ID = {kind.id: kind for kind in KINDS}

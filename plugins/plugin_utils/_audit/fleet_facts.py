@@ -188,6 +188,8 @@ class VaultSeen:
         events: those that the status needs.
         unlayered: by key ID, the recovery group that opens the key without a post-quantum key; None in a vault without
             any post-quantum layer.
+        banned: key IDs.
+        replacements: the paths of the notes about replaced keys (key_notes.py).
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -203,6 +205,8 @@ class VaultSeen:
     survey: Survey = field(default_factory=Survey)
     events: tuple[Event, ...] = ()
     unlayered: Mapping[str, str] | None = None
+    banned: frozenset[str] = frozenset()
+    replacements: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

@@ -72,13 +72,26 @@ def read_vault(
     registered, proven, created = _register(vault, sound)
     log = event_log.verify(vault, [*_list_heads(receipts), *expected_heads], list(signing_certificates))
     log_findings, alarms = _judge_log(log, set(known_problems))
+    banned, replacements = (_list_notes(vault, prefix, findings) for prefix in (paths.ban(""), paths.REPLACED_KEYS))
     return VaultSeen(
         *(sound, frozenset((item.key_id, item.number) for item in incomplete), registered, proven, created, frozen),
         *((*findings, *log_findings), alarms, (log.head.number, log.head.digest)),
         survey=survey,
         events=tuple(event for event in log.events if event.action in activity.ACTIONS),
         unlayered=_find_unlayered(vault, sound),
+        banned=frozenset(path.rpartition("/")[2] for path in banned),
+        replacements=replacements,
     )
+
+
+def _list_notes(vault: Vault, prefix: str, findings: list[Finding]) -> frozenset[str]:
+    try:
+        return frozenset(paging.walk_paths(vault, prefix))
+    except VaultForbidden:
+        findings.append(
+            _make_finding(finding_kinds.PLACE_NOT_AUDITED, prefix, "this credential may not list it; use the auditor's")
+        )
+        return frozenset()
 
 
 def _find_unlayered(vault: Vault, sound: Mapping[str, Sequence[Record]]) -> dict[str, str] | None:

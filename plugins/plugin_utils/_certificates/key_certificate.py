@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
 try:
     from cryptography import x509
@@ -99,7 +100,14 @@ def run(task: ControllerTask) -> dict:
         OptionError: a request says something else than the task, or nothing was issued for a key that needs it.
         HostFailed: CertificateRefused or PolicyRefused: what was issued is not used; all others are in their places.
     """
+    host_states.require_in_service(task.vault, task.host)
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
+    bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
+    if (
+        task.vault is not None and not task.check_mode
+    ):  # before it is installed: the vault must know all that are in use
+        known = (key_notes.parse_certificate(task.host, plan.after.facts.der) for plan in plans if plan.after)
+        key_notes.add_certificates(task.vault, filter(None, known))
     refused = [(plan, plan.refusal) for plan in plans if plan.refusal]
     if not task.check_mode:
         kept = _write(task, plans)

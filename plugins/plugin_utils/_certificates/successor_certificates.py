@@ -37,6 +37,7 @@ class Verdict:
     digest: str
     problem: str | None
     warnings: tuple[str, ...] = ()
+    der: bytes = b""
 
 
 def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict:
@@ -56,7 +57,7 @@ def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
         return Verdict(seen["digest"], f"{path}: {error}")
-    return Verdict(seen["digest"], None, tuple(warnings))
+    return Verdict(seen["digest"], None, tuple(warnings), certificate.facts.der)
 
 
 def _make_terms(certificate: issued.Issued, seen: dict, key_id: str, usage: str | None) -> issued.Terms:

@@ -6,7 +6,8 @@
 
 1. The policy says which signing usages may go into tokens: the rule ``export`` of a usage, and of no other. What it
    says of other usages is refused here, when the host has told them.
-2. With a vault: keys of the signing register go nowhere but where the policy lets them, and frozen keys nowhere.
+2. With a vault: keys of the signing register go nowhere but where the policy lets them, and frozen or
+   banned keys nowhere.
 3. The host exports, and says which of its exports the vault does not know yet: on every run, since a kill may have
    come between.
 4. One event for these, and one for every refusal. A message with a generated password comes back as ciphertext for its
@@ -41,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     signing_register,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 
 if TYPE_CHECKING:  # few owners have a post-quantum key
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
@@ -96,6 +98,9 @@ def _judge(task: ControllerTask, rules: dict[str, Any], signing: list[str]) -> l
     if task.vault is None:
         return warnings
     key_ids = sorted({row["key_id"] for row in rows})
+    host_states.require_in_service(task.vault, task.host)
+    banned = bans.find(task.vault, key_ids)
+    bans.refuse(task.vault, {f"a key for {row['dest']}": row["key_id"] for row in rows if row["key_id"] in banned})
     registered = signing_register.usages_of(task.vault, key_ids)
     frozen = freezes.find_frozen(task.vault, key_ids)
     for row in rows:

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import only_signs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 
 
 def run(task: ControllerTask) -> dict:
@@ -52,6 +53,10 @@ def _switch(task: ControllerTask, reply: HostReply, rows: list[dict], verdicts: 
         task.vault.require_writable()
     with task.log.refusals_recorded("rotate", [row["next_key_id"] for row in coming]):
         walked = _walk(task, (row[name] for row in going for name in ("key_id", "next_key_id", "old_key_id")))
+        bans.refuse(task.vault, {row["next"]: row["next_key_id"] for row in coming})
+        if task.vault and not task.check_mode:
+            known = (key_notes.parse_certificate(task.host, row["verdict"].der) for row in coming if "verdict" in row)
+            key_notes.add_certificates(task.vault, filter(None, known))
         confirmed = _confirm(task, [row for row in coming if row["needs_archive"]], walked)
         if task.check_mode or not going:
             return {**reply.raw, "changed": bool(going), "results": [_predict(row) for row in rows], "diff": diff}
@@ -62,6 +67,7 @@ def _switch(task: ControllerTask, reply: HostReply, rows: list[dict], verdicts: 
     result = {**done.raw, "changed": bool(changed), "results": results, "diff": diff}
     if task.vault and changed:
         task.log.write("rotate", "success", _list_replacements(task, changed, walked))
+        key_notes.add_replacements(task.vault, task.host, changed)
         result["warnings"] = [*(done.raw.get("warnings") or []), *_note_places(task, changed)]
     return result
 

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import KeyHistory, Wish
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 
 #: Whoever gave the moment ``before`` may have another clock; so long it is waited for.
@@ -32,6 +33,7 @@ _CLOCKS_DIFFER = datetime.timedelta(seconds=5)
 def run(task: ControllerTask) -> dict:
     """The result of key_rotation_info."""
     wish = _read_wish(task)
+    host_states.require_in_service(task.vault, task.host)
     reply = task.call("look")
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
@@ -39,7 +41,7 @@ def run(task: ControllerTask) -> dict:
         raise explain_missing(task.vault.place.partition(" ")[2])
     history = _read_history(task, rows)
     results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
-    results = _hold_shared(task, results)
+    results = _hold_shared(task, results, history)
     remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, wish, history)]
     result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
     result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
@@ -47,8 +49,11 @@ def run(task: ControllerTask) -> dict:
     return {**result, "warnings": warnings} if warnings else result
 
 
-def _hold_shared(task: ControllerTask, results: list[dict]) -> list[dict]:
-    risky = [rotation_decisions.may_split(row, item) for row, item in zip(results, task.params["keys"])]
+def _hold_shared(task: ControllerTask, results: list[dict], history: KeyHistory) -> list[dict]:
+    risky = [
+        rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned
+        for row, item in zip(results, task.params["keys"])
+    ]
     if task.vault is None or not any(risky):
         return results
     hosts = set(task.hosts) - {task.host}
@@ -100,7 +105,9 @@ def _read_history(task: ControllerTask, rows: Iterable[dict]) -> KeyHistory:
         for key_id, claimed in moments.items()
         if claimed
     }
-    return KeyHistory(made, frozenset(key_id for key_id, series in revisions.items() if series))
+    return KeyHistory(
+        made, frozenset(key_id for key_id, series in revisions.items() if series), bans.find(task.vault, keys)
+    )
 
 
 def _find_archived_times(

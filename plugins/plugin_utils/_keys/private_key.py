@@ -14,6 +14,7 @@
    signs, so that no host can register another's. Then the vault is searched for an archive of the same key (both sides
    write first and look second); one that exists raises an alarm.
 5. One event says what was made, replaced or removed, and a note that no archived key belongs there any more.
+6. The vault notes the keys' certificates. A key that a rotation replaced is reported, and a banned one fails the task.
 """
 
 from __future__ import annotations
@@ -21,11 +22,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    BannedRefused,
+    FrozenRefused,
+    NotArchivedRefused,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
+    HostReply,
+    add_warnings,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     confirmed_archives,
     lost_keys,
@@ -39,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
     SigningKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
 
 def run(task: ControllerTask) -> dict:
@@ -46,6 +56,8 @@ def run(task: ControllerTask) -> dict:
     writes_vault = task.vault is not None and not task.check_mode
     if writes_vault:
         task.vault.require_writable()  # 1
+    if any(item["state"] == "present" for item in task.params["keys"]):
+        host_states.require_in_service(task.vault, task.host)
     keys = [item["key"] for item in task.params["keys"]]
     expected = lost_keys.find_belonging(task.vault, task.host, keys, {} if task.vault is None else task.expected)
     with task.log.refusals_recorded("provision", []):
@@ -56,10 +68,27 @@ def run(task: ControllerTask) -> dict:
         _write_event(task, reply.results, expected)  # 5
         free = [row["key"] for row in reply.results if _is_abandoned(row)]
         result = add_warnings(result, lost_keys.note(task.vault, task.host, dict.fromkeys(free, ""), expected))
+    if task.vault is not None:
+        result = add_warnings(result, _check_standing(task, reply))  # 6
     lost = expected.find_lost(reply.results)
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
     return result
+
+
+def _check_standing(task: ControllerTask, reply: HostReply) -> list[str]:
+    present = {row["key"]: row["key_id"] for row in reply.results if row["key_id"] and row["state"] == "present"}
+    if not task.check_mode:
+        texts = (reply.relay or {}).get("certificates")
+        key_notes.add_certificates(task.vault, key_notes.decode_certificates(task.host, texts, set(present.values())))
+    try:
+        bans.refuse(task.vault, present)
+    except BannedRefused as error:
+        with task.log.refusals_recorded("provision", sorted(bans.find(task.vault, present.values()))):
+            raise HostFailed(
+                {**reply.raw, "failed": True, "msg": str(error), "error_class": "BannedRefused"}
+            ) from error
+    return key_notes.warn_of_returned(task.vault, task.host, present)
 
 
 def _change_keys(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[HostReply, lost_keys.Belonging]:

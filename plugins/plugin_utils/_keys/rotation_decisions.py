@@ -32,6 +32,7 @@ class KeyHistory:
 
     made: Mapping[str, datetime.datetime] = field(default_factory=dict)
     archived: frozenset[str] = frozenset()
+    banned: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,7 @@ def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
     """
     since = history.made.get(row["key_id"]) or (times.parse(row["modified"]) if row["modified"] else None)
     of_key = list(_find_reasons(row, item, wish, since)) if since else []
+    of_key += ["it is banned as compromised"] if row["key_id"] in history.banned else []
     reasons = [*of_key, *_find_reasons_of_certificate(row, item, wish)]
     due = "renew" if item["reuse_key"] and not of_key else "due"
     state = due if reasons and row["state"] == "current" else row["state"]

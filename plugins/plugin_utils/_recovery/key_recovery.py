@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 
@@ -50,6 +51,10 @@ def run(task: ControllerTask) -> dict:
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call("close", keys=items)
     former = approving_agents.warn_of_former(task.vault, reply.results, known)
+    former += [
+        f"key {key_id[:16]}... is banned as compromised: decrypt old data with it, and remove it again"
+        for key_id in sorted(bans.find(task.vault, key_ids))
+    ]
     result = add_warnings(reply.raw, [*former, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
     with naming_damaged(unread):
         _require_all_back(task, reply.results, result)

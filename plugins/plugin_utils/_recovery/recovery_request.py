@@ -24,7 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, layered_approvals
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    decisions,
+    layered_approvals,
+    stored_requests,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import (
     describe_problems,
     explain_freeze,
@@ -38,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, owners_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Keys without a sound record that are named when an owner's history is asked for.
@@ -73,6 +78,7 @@ def run(task: ControllerTask) -> dict:
     if not key_ids:
         raise OptionError("keys: there is nothing to ask for; the vault has no archive of what was named")
     with task.log.refusals_recorded("request", key_ids):
+        host_states.require_in_service(task.vault, task.host)
         known = known or _read(task.vault, key_ids, records.walk(task.vault, key_ids))
         records.require_known(
             task.vault, {key_id: known.revisions[key_id] for key_id in key_ids if key_id not in known.frozen}, "keys"
@@ -146,6 +152,7 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
 
 def _write(task: ControllerTask, key_ids: list[str], envelope: str, result: dict) -> dict:
     path = paths.request(result["request_id"])
+    stored_requests.require_standing(task.vault, canonical.decode(envelope))
     # Checked on every run: a kill may have come between the host's half and this one.
     if not task.vault.exists([path]):
         # The event comes first: a kill in between leaves one event too many, never a request without its event.

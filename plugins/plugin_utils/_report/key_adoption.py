@@ -13,13 +13,15 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import adoption_text, audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 
 _HEADER = "# Written by keyops.lifecycle.adopt, which never replaces this file once you edit it. Checksum: "
 _CHECKSUM = re.compile(re.escape(_HEADER).encode("ascii") + rb"([0-9a-f]{16})\n")
@@ -58,6 +60,7 @@ def run(task: ControllerTask) -> dict:
     if "/" in task.host or not task.host.isprintable():
         raise OptionError(f"the inventory name {task.host!r} cannot be a file name; rename the host")
     proposals, not_looked_at = _read_found(task.params["found"])
+    proposals = _hold_banned(task, proposals)
     body = adoption_text.write_keys(proposals, not_looked_at).encode("utf-8")
     checksum = _compute_checksum(body)
     target, warnings = _choose_target(f"{directory}/{task.host}.yml", checksum)
@@ -78,6 +81,15 @@ def run(task: ControllerTask) -> dict:
     before = target.file.content.decode("utf-8", "replace") if target.file else ""
     headers = {"before_header": target.path, "after_header": target.path}
     return {**result, "diff": {**headers, "before": before, "after": content.decode("utf-8")}}
+
+
+def _hold_banned(task: ControllerTask, proposals: list[adoption_text.Proposal]) -> list[adoption_text.Proposal]:
+    host_states.require_in_service(task.vault, task.host)
+    rows = [row for row in task.params["found"].get("results") or () if isinstance(row, Mapping) and row.get("key_id")]
+    banned = bans.find(task.vault, (check_id(str(row["key_id"]), "found") for row in rows))
+    paths = adoption_text.read_sentences([row.get("key") for row in rows if row["key_id"] in banned])
+    obstacle = "it is banned as compromised; replace it, and remove this file"
+    return [replace(each, obstacles=(obstacle, *each.obstacles)) if each.key in paths else each for each in proposals]
 
 
 def _read_found(found: Mapping) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:

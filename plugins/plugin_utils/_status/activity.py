@@ -14,7 +14,13 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    BannedRefused,
+    FormatError,
+    HostRefused,
+    ObjectNotFound,
+    RecoveryError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import (
@@ -30,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
@@ -89,7 +95,7 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
                 request = request_statement.verify(content, name)
                 if request.key_owner.startswith(_DRILL_OWNER) and name in done:
                     drills.append(_describe_drill(request, max(done[name].values())))
-                if request.expires > now:
+                if request.expires > now and not _is_void(vault, content):
                     requests += _describe_request(vault, survey, name, request, done.get(name, {}))
             elif content.startswith(b'{"payload":'):  # the others are pages of targets
                 decision = decision_statement.verify(content, name)
@@ -104,6 +110,14 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
         _find_unreceipted(survey, events),
         invalid,
     )
+
+
+def _is_void(vault: Vault, envelope: bytes) -> bool:
+    try:
+        stored_requests.require_standing(vault, envelope)
+    except (BannedRefused, HostRefused):
+        return True
+    return False
 
 
 def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:

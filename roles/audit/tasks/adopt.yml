@@ -24,9 +24,11 @@
   keyops.lifecycle.key_adoption:
     found:
       proposals: "{{ __keyops_adopt_found.proposals }}"
+      results: "{{ __keyops_adopt_found.results }}"
       searched: "{{ __keyops_adopt_found.searched }}"
       not_looked_at: "{{ __keyops_adopt_found.not_looked_at }}"
     adopt_dir: "{{ keyops_adopt_dir }}"
+    vault: "{{ keyops_vault | default(omit) }}"
   register: __keyops_adopted
 
 - name: Summarize

@@ -49,6 +49,8 @@ def run(task: HostTask) -> FlowResult:
     task's relay names the places where an archived key belongs. With the step ``prove`` and the relay
     ``{"prove": [key_id]}`` nothing is changed either, and the proofs of existing keys come back.
 
+    With ``"locate"``, ``"certificates"`` in the result's relay has those of the keys that stay.
+
     ``"receipted": {key reference: key_id}`` in the result's relay names the missing keys that receipts expect. If the
     task's relay has ``"locate"``, the answer may be ``{"unlocated": {key_id: usage}}``, and nothing was changed.
 
@@ -86,8 +88,33 @@ def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: s
         _release_receipts(decisions, receipts, state_dir)
     warnings += [decision.warning for decision in decisions if decision.warning]
     warnings += places.warnings()
-    answer = {name: value for name, value in (("proofs", proofs), ("receipted", receipted)) if value}
+    answer = {
+        name: value
+        for name, value in (
+            ("proofs", proofs),
+            ("receipted", receipted),
+            ("certificates", _read_certificates(decisions) if relay.get("locate") else []),
+        )
+        if value
+    }
     return replace(report.make_result(outcomes, warnings), relay=answer or None)
+
+
+def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
+    """Base64 of the certificates of the keys that stay. The vault needs them once the host is not believed."""
+    kept = [each for each in decisions if each.action in ("keep", "adjust") and each.wish.certificate]
+    if not kept:
+        return []
+    # Not at the top: many keys name no certificate.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
+
+    return [
+        canonical.encode(certificate.der)
+        for each in kept
+        for certificate in certificate_files.read_own(
+            each.wish.certificate, each.present_key.facts.key_id, each.wish.passphrase
+        )
+    ]
 
 
 def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> dict | None:

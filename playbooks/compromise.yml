@@ -1,0 +1,122 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Ban stolen keys, replace every copy, revoke their certificates, and report (docs/compromise.md):
+#   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
+# Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is for good: run it with --check first.
+# Also: keyops_rebuilt, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
+- name: Ban the keys
+  hosts: localhost
+  connection: local
+  gather_facts: false
+  vars_files: [vars/recovery_groups.yml, vars/incident.yml]
+  tasks:
+    - name: Refuse mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+        strict: true
+      when: keyops_strict | default(false) | bool
+
+    - name: See that it is known what is compromised, and why
+      ansible.builtin.assert:
+        that:
+          - keyops_reason is defined
+          - keyops_compromised_keys is defined or keyops_compromised_certificate is defined or keyops_compromised_host is defined
+        fail_msg: Needed are keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host.
+        quiet: true
+
+    - name: Fail when no host is meant
+      ansible.builtin.import_tasks: tasks/matching_hosts.yml
+
+    - name: Choose the path of the report
+      ansible.builtin.set_fact:
+        __keyops_report: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromise_report | default(__keyops_name) | expanduser] | path_join }}"
+      vars:
+        __keyops_name: "compromise-{{ (keyops_reason | string | hash('sha256'))[:8] }}.txt"
+
+    - name: Ban
+      ansible.builtin.import_tasks: tasks/compromise_step.yml
+      vars:
+        __keyops_step: ban
+
+    - name: Revoke before the keys are replaced
+      ansible.builtin.include_tasks: tasks/revoke.yml
+      vars:
+        __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
+        __keyops_revocation_reason: keyCompromise
+      when: keyops_revoke_first | default(false) | bool
+
+- name: Find and replace the copies
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  gather_facts: false
+  ignore_unreachable: true
+  vars:
+    __keyops_stolen: "{{ hostvars.localhost.__keyops_compromise.key_ids }}"
+  tasks:
+    - name: Refuse a limit that leaves out the controller
+      ansible.builtin.assert:
+        that: hostvars.localhost.__keyops_compromise is defined
+        fail_msg: Nothing was banned, because --limit leaves out localhost. Add localhost to it.
+        quiet: true
+      run_once: true
+
+    - name: Work on the hosts that are believed
+      when: inventory_hostname in hostvars.localhost.__keyops_compromise.fleet
+      block:
+        - name: Find the copies
+          ansible.builtin.import_tasks: tasks/find_copies.yml
+
+        # An interrupted rotation has left the stolen key under the name of a predecessor, and must be finished.
+        - name: Note which keys to rotate
+          ansible.builtin.set_fact:
+            __keyops_affected: >-
+              {{ __keyops_declared | select('in', __keyops_paths)
+                 | union(__keyops_declared | zip(__keyops_stems) | selectattr('1', 'in', __keyops_paths | join(' ')) | map('first')) }}
+          vars:
+            __keyops_declared: "{{ keyops_keys | default([]) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key') | list }}"
+            __keyops_stems: "{{ __keyops_declared | map('basename') | product(['.']) | map('join') | list }}"
+            __keyops_paths: "{{ __keyops_copies.results | selectattr('key_id') | map(attribute='key') | list }}"
+
+        - name: Replace them
+          ansible.builtin.include_tasks: tasks/replace_copies.yml
+          when: __keyops_affected | length > 0
+
+- name: Revoke and report
+  hosts: localhost
+  connection: local
+  gather_facts: false
+  vars_files: [vars/recovery_groups.yml, vars/incident.yml]
+  tasks:
+    - name: Refuse mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+        strict: true
+      when: keyops_strict | default(false) | bool
+
+    - name: See what can be revoked
+      ansible.builtin.import_tasks: tasks/compromise_step.yml
+      vars:
+        __keyops_step: revoke
+
+    - name: Revoke
+      ansible.builtin.include_tasks: tasks/revoke.yml
+      vars:
+        __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
+        __keyops_revocation_reason: keyCompromise
+
+    - name: Write the report
+      ansible.builtin.import_tasks: tasks/compromise_step.yml
+      vars:
+        __keyops_step: report
+
+    - name: Show the report
+      ansible.builtin.debug:
+        msg: "{{ __keyops_compromise.lines + ([] if ansible_check_mode else ['This report is in ' ~ __keyops_report]) }}"
+
+    - name: Warn of mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+      when: not (keyops_strict | default(false) | bool)
+
+    - name: Fail while anything is left
+      ansible.builtin.fail:
+        msg: "{{ __keyops_compromise.left | join(' ') }}"
+      when: __keyops_compromise.left | length > 0 and not ansible_check_mode

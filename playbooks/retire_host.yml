@@ -1,0 +1,70 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/compromise.md):
+#   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
+# Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoked_by_hand, keyops_officer_vault.
+- name: Retire a host
+  hosts: "{{ keyops_host if keyops_host | default('') in groups['all'] else 'localhost' }}"
+  gather_facts: false
+  vars_files: [vars/recovery_groups.yml, vars/incident.yml]
+  vars:
+    __keyops_is_there: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
+  tasks:
+    - name: Refuse mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+        strict: true
+      when: keyops_strict | default(false) | bool
+
+    - name: See that it is known which host, and why
+      ansible.builtin.assert:
+        that: keyops_host is defined and keyops_reason is defined
+        fail_msg: Needed are keyops_host and keyops_reason.
+        quiet: true
+
+    - name: Fail for a host that the inventory does not have
+      ansible.builtin.import_tasks: tasks/known_host.yml
+      when: __keyops_is_there | bool
+
+    - name: Find its keys
+      ansible.builtin.include_role:
+        name: keyops.lifecycle.audit
+        tasks_from: find.yml
+      when: __keyops_is_there | bool
+
+    - name: Confirm that its decryption keys are recoverable
+      ansible.builtin.import_tasks: tasks/retirement_step.yml
+      vars:
+        __keyops_finish: false
+
+    - name: Revoke
+      ansible.builtin.include_tasks: tasks/revoke.yml
+      vars:
+        __keyops_to_revoke: "{{ __keyops_retirement.to_revoke }}"
+        __keyops_revocation_reason: cessationOfOperation
+
+    - name: Remove its keys
+      keyops.lifecycle.private_key:
+        keys: "{{ __keyops_retirement.results | keyops.lifecycle.retired_keys(keyops_keys | default([])) }}"
+        vault: "{{ keyops_vault }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      when: __keyops_retirement.results | length > 0
+
+    - name: Remove its state, and note the retirement
+      ansible.builtin.import_tasks: tasks/retirement_step.yml
+      vars:
+        __keyops_finish: true
+
+    - name: Show the report
+      ansible.builtin.debug:
+        msg: "{{ __keyops_retirement.lines or ['There is nothing to remove or revoke.'] }}"
+
+    - name: Warn of mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+      when: not (keyops_strict | default(false) | bool)
+
+    - name: Fail while anything is left
+      ansible.builtin.fail:
+        msg: "{{ __keyops_retirement.left | join(' ') }}"
+      when: __keyops_retirement.left | length > 0 and not ansible_check_mode

@@ -1,0 +1,26 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Compare with the vault
+  keyops.lifecycle.key_compromise:
+    vault: "{{ __keyops_officer_vault }}"
+    recovery_groups: "{{ __keyops_all_groups }}"
+    reason: "{{ keyops_reason }}"
+    key_ids: "{{ keyops_compromised_keys | default(omit) }}"
+    certificate: >-
+      {{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromised_certificate | expanduser] | path_join
+         if keyops_compromised_certificate is defined else omit }}
+    host: "{{ keyops_compromised_host | default(omit) }}"
+    rebuilt: "{{ keyops_rebuilt | default(omit) }}"
+    revoke_first: "{{ keyops_revoke_first | default(omit) }}"
+    fleet: "{{ __keyops_fleet }}"
+    found: >-
+      {{ dict(__keyops_fleet | zip(__keyops_fleet | map('extract', hostvars) | map(attribute='__keyops_copies', default={})))
+         if __keyops_step != 'ban' else omit }}
+    revoked: "{{ __keyops_revoked | default([]) }}"
+    revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step != 'ban' else [] }}"
+    dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"
+  vars:
+    __keyops_fleet: "{{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost')) }}"
+  register: __keyops_compromise

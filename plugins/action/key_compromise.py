@@ -1,0 +1,20 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_compromise."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.key_compromise import run
+
+
+class ActionModule(LifecycleAction):
+    """Ban stolen keys, and report what is left to do."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    vault_required = True
+    _requires_connection = False

@@ -1,0 +1,114 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Confirm that a host can go, and note that it has."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: host_retirement
+short_description: Confirm that a host can go, and note that it has
+version_added: 0.1.0
+description:
+  - Fails unless today's agents can recover every decryption key of the host. Returns the keys to remove and the
+    certificates to revoke, which the playbook C(retire_host) does.
+  - On a vault server it needs the duty C(migrator).
+options:
+  host:
+    description: Inventory name of the host. With O(found) and O(finish), the task must run on it.
+    type: str
+    required: true
+  found:
+    description: The result of M(keyops.lifecycle.private_key_info) with a search. Without it, the host is gone.
+    type: dict
+  expendable:
+    description: Paths of keys that may go although they are not archived.
+    type: list
+    elements: str
+    default: []
+  finish:
+    description: The keys are removed. Remove the host's state, and note the retirement.
+    type: bool
+    default: false
+  rebuilt:
+    description: Put the name of a retired host into service again.
+    type: bool
+    default: false
+extends_documentation_fragment:
+  - keyops.lifecycle.options.revocations
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.recovery_groups.present
+  - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.key_compromise
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Note that a scrapped host is retired
+  keyops.lifecycle.host_retirement:
+    vault:
+      path: /srv/keyops/vault.db
+    host: mail1
+    reason: scrapped
+    finish: true
+"""
+
+RETURN = r"""
+results:
+  description: The keys to remove, as the filter P(keyops.lifecycle.retired_keys#filter) takes them.
+  returned: success
+  type: list
+  elements: dict
+to_revoke:
+  description: The certificates to offer to their issuers, in PEM.
+  returned: success
+  type: list
+  elements: str
+left:
+  description: What somebody must still do.
+  returned: success
+  type: list
+  elements: str
+lines:
+  description: The report.
+  returned: success
+  type: list
+  elements: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.PRESENT_GROUPS,
+    **_options.REVOCATIONS,
+    **_options.STATE_DIR,
+    "host": {"type": "str", "required": True},
+    "found": {"type": "dict"},
+    "expendable": {"type": "list", "elements": "str", "default": []},
+    "finish": {"type": "bool", "default": False},
+    "rebuilt": {"type": "bool", "default": False},
+}
+
+
+def main() -> None:
+    """Run the flow."""
+    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import host_retirement
+
+    run_module(ARGUMENT_SPEC, host_retirement.run)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,133 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Ban stolen keys, and report what is left to do."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: key_compromise
+short_description: Ban stolen keys, and report what is left to do
+version_added: 0.1.0
+description:
+  - A banned key is never provisioned, certified, adopted or delivered again. An archived one stays recoverable. A ban
+    cannot be undone.
+  - The playbook C(compromise) calls this module, replaces the keys, and revokes their certificates.
+  - On a vault server it needs the duty C(migrator).
+options:
+  key_ids:
+    description: The stolen keys. An ID that neither the vault nor a search knows is not banned.
+    type: list
+    elements: str
+    default: []
+  certificate:
+    description: Path on the controller of a certificate of the stolen key. A chain may follow it.
+    type: path
+  host:
+    description:
+      - Inventory name of a compromised host. All keys that it has proven to have are banned, its recovery requests
+        become void, and it gets no keys until it is O(rebuilt).
+    type: str
+  rebuilt:
+    description: O(host) was rebuilt, and is in service again.
+    type: bool
+    default: false
+  fleet:
+    description: The hosts on which copies may be.
+    type: list
+    elements: str
+    default: []
+  found:
+    description: By host, the result of M(keyops.lifecycle.private_key_info) with a search.
+    type: dict
+  revoke_first:
+    description: Revoke the certificates of keys that are still in use.
+    type: bool
+    default: false
+  dest:
+    description: Path on the controller for the report.
+    type: path
+extends_documentation_fragment:
+  - keyops.lifecycle.options.revocations
+  - keyops.lifecycle.recovery_groups.present
+  - keyops.lifecycle.vault
+  - keyops.lifecycle.attributes
+seealso:
+  - module: keyops.lifecycle.host_retirement
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Ban the key of a certificate
+  keyops.lifecycle.key_compromise:
+    vault:
+      path: /srv/keyops/vault.db
+    certificate: /tmp/www.pem
+    reason: it was in a public backup
+"""
+
+RETURN = r"""
+key_ids:
+  description: The keys to search for.
+  returned: success
+  type: list
+  elements: str
+recoverable:
+  description: Those of them that today's agents can recover.
+  returned: success
+  type: list
+  elements: str
+fleet:
+  description: The hosts of O(fleet) that are in service.
+  returned: success
+  type: list
+  elements: str
+to_revoke:
+  description: The certificates to offer to their issuers, in PEM.
+  returned: success
+  type: list
+  elements: str
+left:
+  description: What somebody must still do.
+  returned: success
+  type: list
+  elements: str
+lines:
+  description: The report.
+  returned: success
+  type: list
+  elements: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.PRESENT_GROUPS,
+    **_options.REVOCATIONS,
+    "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
+    "certificate": {"type": "path"},
+    "host": {"type": "str"},
+    "rebuilt": {"type": "bool", "default": False},
+    "fleet": {"type": "list", "elements": "str", "default": []},
+    "found": {"type": "dict"},
+    "revoke_first": {"type": "bool", "default": False},
+    "dest": {"type": "path"},
+}
+
+
+def main() -> None:
+    """The action plugin does the work."""
+    controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,58 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The report of a compromise, in sections of lines."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+
+Section = tuple[str, Sequence[str]]
+_SHOWN = 3
+
+
+def write_lines(sections: Iterable[Section]) -> list[str]:
+    """The sections that have lines; hosts' texts in them are escaped."""
+    return [
+        show(text) for heading, lines in sections if lines for text in (f"{heading}:", *(f"  {line}" for line in lines))
+    ]
+
+
+def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
+    """What the thief can do with each key."""
+    for key_id in sorted(key_ids):
+        found = survey.keys.get(key_id)
+        if found is None or not found.key.revisions:
+            yield f"key {key_id[:16]}: not archived. The thief can do whatever its certificates allow."
+            continue
+        last = found.key.revisions[-1]
+        archive = "It stays recoverable" if found.is_recoverable else "Today's agents CANNOT recover it"
+        yield (
+            f"key {key_id[:16]} of {last.key_owner} ({last.host}:{last.place}): the thief can decrypt all data "
+            f"that was ever encrypted to it, backups included. {archive}; encrypt that data again."
+        )
+
+
+def list_copies(searches: Mapping[str, Search], key_ids: Collection[str], is_declared: bool) -> list[str]:
+    """Where the keys still are."""
+    return [
+        f"{host}:{key.path} (key {key.key_id[:16]})"
+        for host, search in searches.items()
+        for key in search.keys
+        if key.key_id and key.key_id in key_ids and key.is_declared == is_declared
+    ]
+
+
+def list_unchecked(searches: Mapping[str, Search]) -> Iterator[str]:
+    """Key files whose key ID is unknown, and what the searches could not read."""
+    for host, search in searches.items():
+        texts = [*(f"{key.path}: encrypted or unreadable" for key in search.keys if not key.key_id), *search.omissions]
+        if texts:
+            yield f"{host}: {'; '.join(texts[:_SHOWN])}" + (
+                f"; and {len(texts) - _SHOWN} more" if texts[_SHOWN:] else ""
+            )

@@ -1,0 +1,136 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The certificates of keys that go out of use: revoked, to be revoked, or left to a person."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class Certificate:
+    """One that has not expired; ``shown`` is as private_key_info shows it."""
+
+    digest: str
+    key_id: str
+    der: bytes = field(repr=False)
+    shown: Mapping = field(repr=False)
+
+    @property
+    def text(self) -> str:
+        """What its CA needs to find it."""
+        issued = f"serial {self.shown['serial']} of {self.shown['issuer']}"
+        return f"{issued}, for {self.shown['subject']} (SHA-256 {self.digest[:16]}...)"
+
+
+@dataclass
+class Revocations:
+    """Where they stand.
+
+    Attributes:
+        new: who has revoked each certificate that the vault does not know as revoked yet, by digest.
+        to_revoke: PEM, to be offered to the issuers.
+        done, by_hand, waiting, self_signed: a line for each certificate.
+    """
+
+    new: dict[str, str] = field(default_factory=dict)
+    to_revoke: list[str] = field(default_factory=list)
+    done: list[str] = field(default_factory=list)
+    by_hand: list[str] = field(default_factory=list)
+    waiting: list[str] = field(default_factory=list)
+    self_signed: list[str] = field(default_factory=list)
+
+    def list_sections(self, check_mode: bool) -> list[tuple[str, list[str]]]:
+        """Headings and lines for a report."""
+        return [
+            ("Would be revoked" if check_mode else "Revoked", self.done),
+            ("To be revoked by hand", self.by_hand),
+            ("Not revoked before its key is replaced", self.waiting),
+            ("Self-signed, so remove it wherever it is trusted", self.self_signed),
+        ]
+
+    def list_left(self) -> list[str]:
+        """What keeps the run from succeeding."""
+        remedy = "then give their serial numbers as keyops_revoked_by_hand"
+        return [f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}."] if self.by_hand else []
+
+
+def read_certificates(
+    vault: Vault, survey: Survey, key_ids: Collection[str], more: Iterable[KnownCertificate]
+) -> list[Certificate]:
+    """Those of these keys in the vault's notes and records, and among ``more``."""
+    revisions = (item for key_id in key_ids if key_id in survey.keys for item in survey.keys[key_id].key.revisions)
+    known = (each.der for each in (*key_notes.read_certificates(vault, key_ids), *more))
+    found, now = [], times.write_time(times.now())
+    for der in sorted({*known, *(der for item in revisions for der in item.certificates)}):
+        try:
+            facts = certificate_reading.read_tolerantly(der, "")
+            shown = describe.describe_certificate(facts)
+        except FormatError:
+            continue  # no client would accept it either
+        if facts.key_id in key_ids and (shown["not_after"] or now) >= now:
+            found.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, shown))
+    return found
+
+
+def compare(
+    vault: Vault,
+    certificates: Sequence[Certificate],
+    outcomes: Sequence[Mapping],
+    by_hand: Iterable[str],
+    held: Collection[str] = (),
+) -> Revocations:
+    """Sort the certificates.
+
+    Args:
+        outcomes: the rows of the role certify's revocations.
+        by_hand: serial numbers that the operator has had revoked.
+        held: keys that are still in use.
+
+    Raises:
+        OptionError: a serial number is that of none of them.
+    """
+    serials = {_normalize(text) for text in by_hand}
+    for serial in sorted(serials - {_normalize(each.shown["serial"]) for each in certificates}):
+        raise OptionError(f"revoked_by_hand: no valid certificate of these keys has the serial number {serial}")
+    rows = {row.get("digest"): row for row in outcomes}
+    result, revoked = Revocations(), key_notes.find_revoked(vault, (each.digest for each in certificates))
+    for each in certificates:
+        row = rows.get(each.digest, {})
+        by = (
+            "issuer"
+            if row.get("state") == "revoked"
+            else "operator"
+            if _normalize(each.shown["serial"]) in serials
+            else None
+        )
+        if by and each.digest not in revoked:
+            result.new[each.digest] = by
+        if by or each.digest in revoked:
+            result.done.append(each.text)
+        elif each.shown["self_signed"]:
+            result.self_signed.append(each.text)
+        elif each.key_id in held:
+            result.waiting.append(each.text)
+        else:
+            result.to_revoke.append(pem.write("CERTIFICATE", each.der).decode())
+            problem = row.get("problem") if row.get("state") == "failed" else "no issuer of the inventory can revoke it"
+            result.by_hand.append(f"{each.text}: {problem}")
+    return result
+
+
+def _normalize(serial: str) -> str:
+    return serial.lower().replace(":", "").replace(" ", "").removeprefix("0x").lstrip("0")

@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What operators have said of a host: that it was compromised, retired, or rebuilt since. The last note holds.
+
+A compromised or retired host gets no keys and no certificates, and the vault takes nothing from it. Its recovery
+requests from before it was rebuilt stay void.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+COMPROMISED, RETIRED, REBUILT = "compromised", "retired", "rebuilt"
+_FORMAT, _MEMBERS = "keyops-host-state/1", ("host", "state", "reason")
+_REMEDIES = {
+    COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} -e keyops_rebuilt=true",
+    RETIRED: "To use the name again, run retire_host with -e keyops_host={0} -e keyops_rebuilt=true",
+}
+
+
+@dataclass(frozen=True)
+class HostState:
+    """The last note of a host; ``state`` is empty if it has none. A damaged note counts as a compromise."""
+
+    state: str = ""
+    reason: str = ""
+    created: str = ""
+
+    @property
+    def is_out(self) -> bool:
+        """Whether the host is out of service."""
+        return self.state not in ("", REBUILT)
+
+    def voids(self, created: str) -> bool:
+        """Whether a recovery request that the host made at this time is void."""
+        return self.is_out or created <= self.created
+
+
+def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, HostState]:
+    """By host."""
+    names = {notes.hash_host(host): host for host in hosts}
+    series = numbered.read(vault, paths.host_state, names)
+    return {names[name]: _parse(found[-1]) if found else HostState() for name, found in series.items()}
+
+
+def read(vault: Vault, host: str) -> HostState:
+    """The state of one host."""
+    return read_all(vault, [host])[host]
+
+
+def _parse(content: bytes) -> HostState:
+    note = notes.load(content, _FORMAT, _MEMBERS)
+    if note is None or note["state"] not in (COMPROMISED, RETIRED, REBUILT):
+        return HostState(COMPROMISED, "its last note in the vault is damaged")
+    return HostState(note["state"], note["reason"], note["created"])
+
+
+def add(vault: Vault, host: str, state: str, reason: str) -> None:
+    """Append a note."""
+    content = notes.dump(_FORMAT, host=host, state=state, reason=reason)
+    numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
+
+
+def require_in_service(vault: Vault | None, host: str) -> None:
+    """Raise HostRefused for a host that is compromised or retired."""
+    found = read(vault, host) if vault else HostState()
+    if found.is_out:
+        raise HostRefused(
+            f"{show(host)} is {found.state} since {found.created[:10]} ({show(found.reason)}). "
+            + _REMEDIES[found.state].format(show(host))
+        )

@@ -1,0 +1,24 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# For the playbooks compromise and retire_host: the audit's search, with the directories and passphrases of the declared keys.
+- name: Search the host
+  keyops.lifecycle.private_key_info:
+    keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
+    search: "{{ __keyops_audit_search | combine(__keyops_more, list_merge='append_rp') }}"
+    tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  vars:
+    __keyops_more:
+      contents: true
+      missing_paths: "{{ 'tell' if __keyops_audit_search.missing_paths == 'fail' else __keyops_audit_search.missing_paths }}"
+      paths: >-
+        {{ (keyops_keys | map(attribute='key') | select('match', '/') | map('dirname') | list
+            + keyops_keys | selectattr('rotation_dir', 'defined') | map(attribute='rotation_dir') | list) | unique }}
+      passphrases: >-
+        {{ ['passphrase'] | product(keyops_keys | selectattr('passphrase', 'defined') | map(attribute='passphrase') | select | unique)
+           | batch(1) | map('items2dict', 0, 1) | list }}
+  register: __keyops_searched
+  ignore_unreachable: true
+  failed_when: false
