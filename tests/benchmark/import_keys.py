@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import re
 import subprocess
 import sys
@@ -59,6 +60,9 @@ def play(scene: story.Scene, playbook: object, variables: dict, *arguments: str)
     done = subprocess.run(
         [sys.executable, "-c", _MEASURE, *map(str, command)],
         cwd=scene.folder,
+        env={
+            name: value for name, value in os.environ.items() if name != "ANSIBLE_CALLBACK_PLUGINS"
+        },  # as users run it
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,

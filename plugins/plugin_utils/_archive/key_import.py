@@ -38,6 +38,7 @@ def run(task: ControllerTask) -> dict:
         for groups in _make_batches(plan.relay["groups"]):  # 2
             rows, more = _import_batch(task, plan.relay["state"], groups, recovery_groups)
             report.add(rows)
+            task.vault.release_memory()
             warnings = list(dict.fromkeys([*warnings, *more]))
             done += sum(len(group["lines"]) for group in groups)
             task.show(f"{task.host}: {done} of {total} files")

@@ -123,6 +123,10 @@ class Vault(ABC):
         """
         return
 
+    def release_memory(self) -> None:
+        """Drop what is cached: for a long task that does not come back to the objects it has used."""
+        return
+
     def warnings(self) -> Paths:
         """Warnings about the storage, which every task reports. It sends no request, and works after ``close``."""
         return []

@@ -119,6 +119,10 @@ class SqliteVault(Vault):
     def close(self) -> None:
         self._connection.close()
 
+    def release_memory(self) -> None:
+        """As in the contract."""
+        self._run(lambda connection: connection.execute("PRAGMA shrink_memory"))
+
     def warnings(self) -> Paths:
         """As in the contract."""
         return sqlite_file.list_warnings(self._path)

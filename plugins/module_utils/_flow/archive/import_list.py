@@ -102,7 +102,7 @@ def _parse(text: str) -> Iterator[Row]:
                 raise OptionError(f"line {line} has more cells than the header; put quotes around its password")
             file, owner, password = ((cells + [""] * len(names))[position] for position in positions)
             if (file + owner + password).strip() and _read_names(cells) != names:
-                yield Row(line, _read_cell(file), _read_cell(owner), password)
+                yield Row(line, _read_cell(file), _read_cell(owner).replace("\xa0", " "), password)
             line = header_line + reader.line_num + 1
     except csv.Error:
         raise OptionError(

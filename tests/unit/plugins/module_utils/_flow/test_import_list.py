@@ -46,6 +46,11 @@ def test_lines_and_passwords(tmp_path: Path) -> None:
     assert [(row.line, row.passwords) for row in rows] == [(3, [" c ", "c"]), (6, ['="007"', "007"]), (7, [""])]
 
 
+def test_a_no_break_space_makes_no_other_owner(tmp_path: Path) -> None:
+    (row,) = read(tmp_path, "file,owner,password\na.pfx,Anna\xa0Berg,a\xa0b\n".encode())
+    assert (row.owner, row.password) == ("Anna Berg", "a\xa0b")
+
+
 @pytest.mark.parametrize(
     "content",
     [
