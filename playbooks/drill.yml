@@ -81,7 +81,7 @@
         name: keyops.lifecycle.recovery
         tasks_from: request.yml
       # In check mode nothing was archived that could be asked for.
-      when: __keyops_drill_requests | length == 0 if __keyops_drill.state == 'lost' else not ansible_check_mode
+      when: (__keyops_drill_requests | length == 0 if __keyops_drill.state == 'lost' else not ansible_check_mode)
 
     - name: Put it back
       when: __keyops_drill.state == 'lost' and __keyops_drill_requests | length > 0
