@@ -84,7 +84,7 @@ class Fleet:
         )
 
     def is_revoked(self, certificate):
-        crl = next(self.authority.folder.rglob("*.crl"))
+        crl = next(self.authority.folder.rglob("crl.pem"))
         command = [
             "openssl",
             "verify",
