@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 import story
+from authorities import authority, request, signed_by_openssl
 from local_play import Controller
 from openbao_cluster import Cluster
 from privileges import run_role
@@ -98,3 +99,18 @@ def test_the_engine_revokes_only_its_own(cluster: Cluster, tmp_path: Path) -> No
     )
     listed = [row["serial_number"].replace(":", "").upper().encode() in crl for row in (stored, unstored, bystander)]
     assert listed == [True, True, False]
+
+
+def test_an_unreachable_ca_does_not_stop_the_next_issuer(tmp_path: Path) -> None:
+    ca = authority(tmp_path / "ca")
+    offered = [{"certificate": signed_by_openssl(ca, request(tmp_path, "www"))}]
+    files = {"key": str(ca.key), "certificate": str(ca.certificate)}
+    down = ({"authority": {**files, "host": "ca1"}}, offered)
+    tasks = [
+        {"ansible.builtin.add_host": {"name": "ca1", "ansible_ssh_common_args": "-o ProxyCommand=false"}},
+        *revoking("alone", down),
+        *revoking("both", down, ({"authority": files}, offered)),
+        {"ansible.builtin.debug": {"msg": "ROWS {{ (alone + both) | map(attribute='state') | join(' ') }}"}},
+    ]
+    printed = Controller(tmp_path).run(story.Machine("web1", tmp_path, tmp_path / "vault.db"), tasks)
+    assert "ROWS failed revoked" in printed
