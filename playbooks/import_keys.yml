@@ -17,9 +17,11 @@
   hosts: "{{ keyops_host | default('localhost') }}"
   gather_facts: false
   tasks:
-    - name: Check the inventory
+    - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
-        strict: "{{ keyops_strict | default(false) }}"
+        strict: true
+      run_once: true
+      when: keyops_strict | default(false) | bool
 
     - name: Require the directory, the list, the vault and the recovery groups
       ansible.builtin.assert:
@@ -49,6 +51,11 @@
     - name: Summarize
       ansible.builtin.debug:
         msg: "{{ __keyops_imported.lines }}"
+
+    - name: Warn of mistakes in the inventory
+      keyops.lifecycle.inventory_check:
+      run_once: true
+      when: not (keyops_strict | default(false) | bool)
 
     - name: Fail if the import is incomplete
       ansible.builtin.fail:
