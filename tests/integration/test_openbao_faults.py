@@ -12,11 +12,11 @@ the next run finishes.
 from __future__ import annotations
 
 import os
-import random
 import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
+from functools import partial
 
 import pytest
 import soak
@@ -116,7 +116,8 @@ def _repeat(
 
 def test_lost_answers(cluster: FaultyCluster, runs: Runs) -> None:
     """Every n-th request is carried out, or not, and its answer is lost."""
-    assert not _repeat(runs, lambda: cluster.lost_answers(random.choice((2, 3, 4, 5, 7, 9, 11, 17))), (1, 2))
+    for every in (2, 3, 4, 5, 7, 9, 11, 17):
+        assert not [batch.error for batch in runs.run(partial(cluster.lost_answers, every), (1, 2)) if batch.error]
 
 
 @pytest.mark.parametrize("fault", list(_SERVER_FAULTS))

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import itertools
-import random
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -113,13 +112,14 @@ def test_openssl_and_ssss_combine_open_it_without_us(workshop: Any, cast: Any, t
     key = workshop.private_key("rsa", "key_transport")
     sealed = seal_key.seal(key, "key_transport", "mail", (cast.group("admins", 3, 6),))
     lines = []
-    for sealed_share in random.sample(sealed.groups[0].shares, 3):
+    for sealed_share in sealed.groups[0].shares:
         made = cast.keys[sealed_share.agent.agent_id]
         (tmp_path / "share").write_bytes(sealed_share.message)
         recipient = ("-inkey", made.key_file, "-recip", made.certificate_file)
         text = openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", tmp_path / "share", *recipient)
         lines.append(text.decode().splitlines()[-2:])
-    kek = "".join(_ssss_combine([values[half] for values in lines]) for half in (0, 1))
+    quorums = itertools.combinations(lines, 3)
+    (kek,) = {"".join(_ssss_combine([values[half] for values in quorum]) for half in (0, 1)) for quorum in quorums}
     (tmp_path / "sealed").write_bytes(sealed.message)
     secret = ("-secretkey", kek, "-secretkeyid", sealed.groups[0].kek_id)
     opened = openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", tmp_path / "sealed", *secret)

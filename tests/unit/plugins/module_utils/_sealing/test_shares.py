@@ -34,7 +34,15 @@ AWKWARD = [
     b"\xff" * 32,
 ]
 KEKS = st.one_of(st.sampled_from(AWKWARD), st.binary(min_size=32, max_size=32))
-NUMBERS = st.integers(1, 6).flatmap(lambda n: st.tuples(st.integers(1, n), st.just(n)))
+SIZES = [(threshold, agents) for agents in range(1, 7) for threshold in range(1, agents + 1)]
+NUMBERS = st.sampled_from(SIZES)
+
+
+@pytest.mark.parametrize(("threshold", "agents"), SIZES)
+def test_every_size_of_a_group_with_every_awkward_kek(threshold: int, agents: int) -> None:
+    for kek in AWKWARD:
+        values = shares_split.split(kek, threshold, agents)
+        assert shares_combine.combine(threshold, list(values[-threshold:])) == kek
 
 
 @settings(max_examples=soak.times(12, 600), deadline=None)
