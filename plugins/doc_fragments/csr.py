@@ -59,7 +59,8 @@ options:
           - C(UPN:user@domain) is the name for C(smartcardLogon). Others are C(otherName:OID;DER:hexadecimal), such as
             the principal of a Kerberos server.
           - Without any, a request for C(serverAuth) gets the subject's common name as a DNS name, where it is a host's
-            full name. Clients check a server's name nowhere else.
+            full name, or as an IP address. Clients check a server's name nowhere else. Any other request gets the
+            subject's C(emailAddress).
         type: list
         elements: str
         default: []
@@ -69,7 +70,7 @@ options:
           - C(emailProtection), C(msEFS), C(msEFSRecovery), C(msBitLocker) and C(msDocumentEncryption) for keys of the
             usages V(key_transport) and V(key_agreement).
           - C(codeSigning), C(emailProtection), C(timeStamping), C(OCSPSigning), C(documentSigning) and
-            C(msDocumentSigning) for V(signature).
+            C(msDocumentSigning) for V(signature). C(timeStamping) must be the only one, and is critical.
           - C(serverAuth), C(clientAuth), C(ipsecIKE), C(secureShellClient), C(secureShellServer), C(pkinitClient),
             C(pkinitKdc) and C(smartcardLogon) for V(authentication).
           - All of them for V(certificate_signing), where they limit what the authority may issue.
@@ -110,6 +111,13 @@ options:
             description: Whether it is critical.
             type: bool
             default: false
+      challenge_password:
+        description:
+          - The password with which SCEP and NDES authorize the enrolment.
+          - It stands in the CSR in plain text. So the file gets the mode V(0600), or at most V(0640), and no result
+            contains the CSR.
+          - Another password changes the CSR, and does not replace a certificate.
+        type: str
       possession:
         description:
           - Signs the request of a key that cannot sign (X25519, X448) with another key of the same owner (RFC 9883).

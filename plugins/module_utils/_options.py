@@ -349,6 +349,7 @@ REQUESTED_KEYS = {
             "path": {"type": "path", "required": True},
             "usage": {"type": "str", "choices": USAGES},
             **REQUESTED_BY_SIGNER,
+            "challenge_password": {"type": "str", "no_log": True},
             "possession": {
                 "type": "dict",
                 "options": {

@@ -129,7 +129,7 @@ results:
       returned: always
       sample: {"1.3.6.1.5.5.7.1.24": "3003020105"}
     request:
-      description: The request in PEM. V(null) in check mode when it would be written.
+      description: The request in PEM. V(null) if it has a challenge password, and in check mode if it would be written.
       type: str
       returned: always
 error_class:

@@ -17,8 +17,11 @@ description:
   - A replaced certificate is kept in C(certificates/) of the state directory.
   - A new certificate is compared with the request first. It must be for the same key, valid now, and signed by its
     issuer, if the issuer's certificate is known. Its key usage and extended key usage must allow no more than the key's
-    usage. So an archived key never gets a certificate that signs. If the issuer changed names, a warning reports them.
-  - A refused certificate changes nothing; the others are put beside their keys.
+    usage. So an archived key never gets a certificate that signs. It must have every requested extended key usage.
+    A warning reports whatever else the issuer changed.
+  - A refused certificate changes nothing; the others are put beside their keys. It is kept in C(refused/) of the state
+    directory. Until the CSR or O(keys[].issuer_id) changes, or another certificate is given, the task then fails for
+    that key, also in check mode, instead of reporting a missing certificate.
   - In check mode it reports which certificates are missing, with the requests to sign.
   - M(keyops.lifecycle.csr) makes sure that a request belongs to its key.
   - The role P(keyops.lifecycle.certify#role) has the missing certificates issued and uses this module.
@@ -49,9 +52,10 @@ options:
         required: true
       issued:
         description:
-          - The new certificate and any chain, as a text in PEM.
+          - The CA's reply as a text, which is certificates or PKCS#7 in PEM or base64. The certificate of the key and
+            its chain are picked from it, in whatever order they are.
           - Without it, the file on the host at the path of O(keys[].certificate) with C(.issued) at the end. That file
-            is removed once it is used or refused.
+            may also be DER, and is removed once it is used or refused.
           - A missing certificate needs one of them, except in check mode.
         type: str
       issued_by:
@@ -60,6 +64,9 @@ options:
       issuer_id:
         description: Any text that identifies the issuer. A warning reports a certificate installed under another one.
         type: str
+      days:
+        description: The validity period that was requested. A warning reports a new certificate with a shorter one.
+        type: int
       renew:
         description: Replace the certificate even if it is valid, whoever installed it.
         type: bool
@@ -203,7 +210,7 @@ results:
       type: str
       returned: always
     request:
-      description: The request in PEM. V(null) in check mode when there is none yet.
+      description: The request in PEM. V(null) if it has a challenge password, and in check mode if there is none yet.
       type: str
       returned: always
     subject:
@@ -263,6 +270,7 @@ ARGUMENT_SPEC = {
             "issued": {"type": "str"},
             "issued_by": {"type": "str"},
             "issuer_id": {"type": "str"},
+            "days": {"type": "int"},
             "renew": {"type": "bool", "default": False},
             "renew_days": {"type": "int", "default": 0},
             **{name: _REQUEST[name] for name in ("passphrase", "path", "usage")},

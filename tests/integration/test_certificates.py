@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 import shlex
@@ -16,7 +17,7 @@ from pathlib import Path
 import pytest
 import story
 import yaml
-from authorities import Made, authority, certtool_verifies, verify
+from authorities import Made, authority, certtool_verifies, signed_by_openssl, verify
 from local_play import Controller, changes
 from openbao_cluster import Cluster
 from outside import key_id, look_at_vault
@@ -145,6 +146,60 @@ def test_your_tasks_are_those_of_a_rotation(scene: story.Scene, chain: tuple[Mad
     assert not list(host.folder.glob("*.issued"))
 
 
+def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[Made, Made], host: story.Machine) -> None:
+    """The example of the page against openssl's built-in CMP server, which answers with a prepared certificate."""
+    root, middle = chain
+    secret, password, folder = "shared-4c1f9e07b2", "9F3A77C1D2E04B56", host.folder
+    item = variables(scene, host, {})["keyops_keys"][1]
+    host.run("private_key", keys=[{name: item[name] for name in ("key", "usage", "algorithm")}])
+    host.run("csr", keys=[{"key": item["key"], **item["request"]}])
+    (scene.folder / "answer.pem").write_text(signed_by_openssl(middle, (folder / "tls.csr").read_text()))
+    (scene.folder / "secret").write_text(secret)
+    mock = (
+        f"-use_mock_srv, -srv_ref, ca, -srv_secret, 'file:{scene.folder}/secret', -rsp_cert, {scene.folder}/answer.pem"
+    )
+    (example,) = (text for text in blocks("yaml") if text.startswith("# cmp.yml"))
+    tasks = scene.folder / "cmp.yml"
+    tasks.write_text(example.replace('-server, "{{ cmp_url }}"', f"{mock}, -rsp_extracerts, {middle.certificate}"))
+    item["request"]["challenge_password"] = password
+    play_vars = {**variables(scene, host, {"tasks": str(tasks)}), "keyops_keys": [item]}
+    play_vars.update(cmp_ca_name="/CN=middle", cmp_reference="web1", cmp_secret=secret)
+    controller = Controller(scene.folder, environment={"ANSIBLE_VERBOSITY": "4", "ANSIBLE_DIFF_ALWAYS": "1"})
+    printed = controller.playbook(host, "provision", play_vars)
+    assert "OK" in verify(root.certificate, (folder / "tls.pem").read_text()) and not list(folder.glob("*.issued*"))
+    assert password.encode() in story.openssl("req", "-in", folder / "tls.csr", "-noout", "-text")
+    found = story.run_flow("private_key_info", search={"paths": [str(folder)], "contents": True})
+    encoded = [base64.b64encode(password[start : start + 12].encode()).decode() for start in range(3)]
+    assert not [text for text in (secret, password, *encoded) if text in re.sub(r"\\+n", "", printed + repr(found))]
+
+
+def test_a_refused_certificate_is_ordered_once(
+    scene: story.Scene, chain: tuple[Made, Made], host: story.Machine
+) -> None:
+    """By an issuer in provision, and by keyops_rotation_certify in rotate."""
+    root, dummy = chain
+    orders, profile, tasks = (host.folder / name for name in ("orders", "profile", "certify.yml"))
+    profile.write_text("keyUsage=digitalSignature\nextendedKeyUsage=clientAuth\n")
+    files = "-in {{ keyops_to_certify.request }} -out {{ keyops_to_certify.certificate }}"
+    command = f"echo >> {orders}; openssl x509 -req {files} -CA {root.certificate} -CAkey {root.key} -extfile {profile}"
+    tasks.write_text(json.dumps([{"name": "Order", "ansible.builtin.shell": command}]))
+    item = variables(scene, host, {})["keyops_keys"][1]
+    item["request"]["extended_key_usage"] = ["serverAuth"]
+    first = {**variables(scene, host, {"tasks": str(tasks)}), "keyops_keys": [item]}
+
+    def fail_twice(playbook: str, play_vars: dict) -> None:
+        orders.write_text("")
+        for dummy in range(2):
+            failed = Controller(scene.folder).start_playbook(host, playbook, play_vars)
+            assert failed.process.wait(240) == 2 and "serial number" in failed.text(), failed.text()
+        assert orders.read_text() == "\n"
+
+    fail_twice("provision", first)
+    rotation = {"keyops_rotation_certify": str(tasks), "keyops_rotate_key_ids": [key_id(Path(item["key"]))]}
+    item["certificate"] = str(host.folder / "tls.pem")
+    fail_twice("rotate", {**first, "keyops_issuer": {}, **rotation})
+
+
 @pytest.fixture(name="cluster", scope="module")
 def _cluster(scene: story.Scene) -> Iterator[Cluster]:
     """A server with a PKI engine and the roles of the page."""
@@ -197,6 +252,8 @@ def test_the_pki_engine_signs_for_who_may(
         assert "OK" in verify(root, issued) and certtool_verifies(root, issued)
 
     monkeypatch.setattr(story, "open_vault", lambda options, *more, **other: Server(read_server_options(options, {})))
+    person = story.openssl("req", "-new", "-key", mail["key"], "-subj", "/CN=Anna Example").decode()
+    assert host.run("vault_certificates", vault=issuer, role="mail", requests=[person])["results"][0]["issued"]
     asked = {"requests": [Path(mail["request"]["path"]).read_text()]}
     with pytest.raises(VaultForbidden, match="keyops_vault_pki_roles"):
         host.run("vault_certificates", vault=archiver, role="mail", **asked)

@@ -60,6 +60,16 @@ def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callabl
     return described.ARGUMENT_SPEC, host[0].run if host else controller.run, controller.run
 
 
+def run_flow(module: str, **options: object) -> FlowResult:
+    """Run the host's half of a module that takes no vault."""
+    (path,) = (_COLLECTION / "plugins/module_utils/_flow").glob(f"*/{module}.py")
+    spec = importlib.import_module(f"{_PLUGINS}.modules.{module}").ARGUMENT_SPEC
+    flow = importlib.import_module(f"{_PLUGINS}.module_utils._flow.{path.parent.name}.{module}")
+    validated = ArgumentSpecValidator(spec).validate(options)
+    assert not validated.error_messages
+    return flow.run(HostTask(validated.validated_parameters))
+
+
 def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
     """What openssl prints; raises when it fails."""
     done = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=False)

@@ -140,10 +140,7 @@ class Authority:
 
     def make_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """The authority key identifier of what this CA signs."""
-        identifier = _make_extension(self.chain[0], x509.SubjectKeyIdentifier)
-        if identifier is None:
-            identifier = x509.SubjectKeyIdentifier.from_public_key(self.chain[0].public_key())
-        return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+        return certificate_signature.identify_issuer(self.chain[0].public_key(), self.chain[0])
 
 
 def make_links(options: Mapping[str, Any]) -> list[x509.ExtensionType]:

@@ -35,6 +35,14 @@ def sign(builder: Any, key: Any) -> Any:
     return _sign_on_token(builder, key) if getattr(key, "on_token", False) else _in_memory(builder, key)
 
 
+def identify_issuer(public_key: Any, certificate: x509.Certificate | None) -> x509.AuthorityKeyIdentifier:
+    """The authority key identifier of what this key signs: its certificate's subject key identifier, if it has one."""
+    values = [extension.value for extension in certificate.extensions] if certificate else []
+    own = [value for value in values if isinstance(value, x509.SubjectKeyIdentifier)]
+    identifier = own[0] if own else x509.SubjectKeyIdentifier.from_public_key(public_key)
+    return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+
+
 def _in_memory(builder: Any, key: Any) -> Any:
     edwards = isinstance(key, (ed25519.Ed25519PrivateKey, ed448.Ed448PrivateKey))
     return builder.sign(key, None if edwards else hashes.SHA256())

@@ -16,6 +16,11 @@ _DASH = rb"(?:\xe2\x80[\x90-\x95]|\xe2\x88\x92|\x13\x20|\x20\x13|\x14\x20|\x20\x
 
 _IN_TEXT = (
     (rb"\A\s*\Z", "it is empty"),
+    (
+        rb"\A\s*\$ANSIBLE_VAULT;",
+        "it is encrypted with Ansible Vault, which modules cannot decrypt; run ansible-vault decrypt on it. Protect a "
+        "key with a passphrase instead (openssl pkey -aes256), and keep the passphrase in Ansible Vault",
+    ),
     (_DASH + rb"[ -]*BEGIN ", "its hyphens were turned into dashes, as word processors and chats do; take the file"),
     (
         rb"\A\s*(?:\xef\xbb\xbf)?LS0tLS1CRUdJTi",

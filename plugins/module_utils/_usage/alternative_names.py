@@ -28,7 +28,7 @@ except ImportError as error:
 #: Of a host's name (RFC 1035 section 2.3.4).
 _LABEL = r"[A-Za-z0-9_](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
 DNS_NAME = re.compile(rf"(?:\*\.)?{_LABEL}(?:\.{_LABEL})*")
-_EMAIL = re.compile(r"[!-?A-~]+@[!-?A-~]+")
+EMAIL = re.compile(r"[!-?A-~]+@[!-?A-~]+")
 _URI = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:[!-~]+")
 _OTHER = re.compile(r"([0-2](?:\.(?:0|[1-9][0-9]*))+);DER:((?:[0-9A-Fa-f]{2}:?)+)")
 #: szOID_NT_PRINCIPAL_NAME ([MS-WCCE]): a UTF8String like user@domain.
@@ -45,7 +45,7 @@ def read(text: str) -> x509.GeneralName:
     kind, _colon, value = text.partition(":")
     if kind == "DNS" and len(value) <= 253 and DNS_NAME.fullmatch(value):
         return x509.DNSName(value)
-    if kind == "email" and _EMAIL.fullmatch(value):
+    if kind == "email" and EMAIL.fullmatch(value):
         return x509.RFC822Name(value)
     if kind == "URI" and _URI.fullmatch(value):
         return x509.UniformResourceIdentifier(value)

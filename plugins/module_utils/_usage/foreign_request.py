@@ -14,7 +14,11 @@ from collections.abc import Callable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, unsigned_request
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    challenge_passwords,
+    request_profiles,
+    unsigned_request,
+)
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec
@@ -31,6 +35,7 @@ _ALGORITHMS = {
     ("ec", "sha384"): "300a06082a8648ce3d040303",
     ("ec", "sha512"): "300a06082a8648ce3d040304",
     ("ed25519", None): "300506032b6570",
+    ("ed448", None): "300506032b6571",
 }
 
 
@@ -73,7 +78,9 @@ def make_pattern(content: request_profiles.Content) -> list[der.Element]:
     """Version, subject, some public key and attributes of a request that says this (RFC 2986 section 4.1)."""
     throwaway = ec.generate_private_key(ec.SECP256R1())
     signed = request_profiles.make_builder(content).sign(throwaway, request_profiles.hash_object("sha256"))
-    return der.read_sequence(signed.public_bytes(Encoding.DER))[0].children()
+    *fields, attributes = der.read_sequence(signed.public_bytes(Encoding.DER))[0].children()
+    password = content.challenge_password
+    return [*fields, challenge_passwords.add(attributes, password) if password else attributes]
 
 
 def encode_identifier(algorithm: str, hash_name: str | None) -> bytes:

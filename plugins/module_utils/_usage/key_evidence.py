@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import challenge_passwords, usages
 
 
 @dataclass(frozen=True)
@@ -36,6 +36,16 @@ class CertificateFacts:
     extended_key_usage: tuple[str, ...] | None
     der: bytes = field(repr=False)
     is_authority: bool = False
+
+    @property
+    def has_secret(self) -> bool:
+        """Whether it is a CSR with a challenge password."""
+        return self.kind != "certificate" and challenge_passwords.is_in(self.der)
+
+    @property
+    def public_der(self) -> bytes:
+        """What may leave the host."""
+        return challenge_passwords.remove(self.der) if self.has_secret else self.der
 
     @property
     def is_for_efs(self) -> bool:

@@ -117,7 +117,8 @@ class Statement:
                 return None
             self._verify(signature.bits(), info.whole)
             named = self._make_attribute() in [attribute.whole for attribute in attributes]
-            return request_profiles.content_of(request) if named and len(attributes) == 2 else None
+            content = request_profiles.content_of(request)
+            return content if named and len(attributes) == (3 if content.challenge_password else 2) else None
         except (FormatError, InvalidSignature, IndexError, ValueError, UnsupportedAlgorithm):
             return None
 

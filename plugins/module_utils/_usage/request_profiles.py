@@ -11,9 +11,10 @@ for a nonsigning key, the proof of possession in its request is the one signatur
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
@@ -25,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     alternative_names,
+    challenge_passwords,
     further_extensions,
     subjects,
     unsigned_request,
@@ -40,7 +42,7 @@ except ImportError as error:
     note_missing_library(error)
 
 _KEY_USAGE, _EXTENDED_KEY_USAGE = "2.5.29.15", "2.5.29.37"
-_SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
+_SERVER_AUTH, _TIME_STAMPING = "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.8"
 _SUBJECT_ALT_NAME, _BASIC_CONSTRAINTS = "2.5.29.17", "2.5.29.19"
 #: What has an attribute of its own in ``Content``.
 _NAMED = (_KEY_USAGE, _EXTENDED_KEY_USAGE, _SUBJECT_ALT_NAME, _BASIC_CONSTRAINTS)
@@ -60,6 +62,7 @@ class Content:
         extensions: (OID, critical) of all extensions.
         signature_hash: name, or None for Ed25519 and Ed448.
         further: all other extensions with their values, sorted.
+        challenge_password: a secret, which ``facts`` leaves out; or None.
     """
 
     key_id: str
@@ -71,6 +74,12 @@ class Content:
     extensions: frozenset[tuple[str, bool]]
     signature_hash: str | None
     further: tuple[Extension, ...] = ()
+    challenge_password: bytes | None = field(default=None, repr=False)
+
+    @property
+    def is_for_time_stamps(self) -> bool:
+        """Whether it has the extended key usage of a time stamping authority (RFC 3161 section 2.3)."""
+        return self.purposes == (_TIME_STAMPING,) and (_EXTENDED_KEY_USAGE, True) in self.extensions
 
     def facts(self) -> dict:
         """As results and differences show it."""
@@ -110,8 +119,10 @@ def read_wanted(item: dict, usage: str, key_id: str, algorithm: str) -> Content:
     """
     subject, alternatives = names(item)
     purposes = usages.list_extended_key_usages(usage, item["extended_key_usage"])
-    if not alternatives and _SERVER_AUTH in purposes:
-        alternatives = _list_host_names(subject)
+    alternatives = alternatives or (_list_host_names(subject) if _SERVER_AUTH in purposes else _list_emails(subject))
+    stamps = _TIME_STAMPING in purposes and usage != "certificate_signing"
+    if stamps and len(purposes) > 1:
+        raise OptionError("extended_key_usage: timeStamping must be the only one (RFC 3161); use a key for it alone")
     if not list(subject) and not alternatives:
         raise OptionError("subject: is empty; give a subject, or at least one subject_alt_name")
     if item["certificate_authority"] and usage != "certificate_signing":
@@ -119,32 +130,48 @@ def read_wanted(item: dict, usage: str, key_id: str, algorithm: str) -> Content:
     extensions = {(_KEY_USAGE, True)}
     # A name that stands nowhere else is critical (RFC 5280 section 4.2.1.6).
     extensions |= {(_SUBJECT_ALT_NAME, not list(subject))} if alternatives else set()
-    extensions |= {(_EXTENDED_KEY_USAGE, False)} if purposes else set()
+    extensions |= {(_EXTENDED_KEY_USAGE, stamps)} if purposes else set()
     extensions |= {(_BASIC_CONSTRAINTS, True)} if item["certificate_authority"] else set()
     further = further_extensions.read(item, usage)
     extensions |= {(extension.oid, extension.critical) for extension in further}
     bits = usages.list_key_usage_bits(usage)
     authority, hash_name = item["certificate_authority"], _algorithms.choose_signature_hash(algorithm)
-    return Content(key_id, subject, alternatives, bits, purposes, authority, frozenset(extensions), hash_name, further)
+    content = Content(
+        key_id, subject, alternatives, bits, purposes, authority, frozenset(extensions), hash_name, further
+    )
+    return replace(content, challenge_password=challenge_passwords.read_option(item.get("challenge_password")))
+
+
+def omit_derived_emails(content: Content, item: dict) -> Content:
+    """What releases up to 0a87812 made of the same options: a token may hold such a CSR, and cannot sign another."""
+    if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
+        return content
+    return replace(content, alternatives=(), extensions=content.extensions - {(_SUBJECT_ALT_NAME, False)})
+
+
+def _list_emails(subject: x509.Name) -> tuple[str, ...]:
+    """An address in the subject must also be an alternative name (RFC 5280 section 4.1.2.6)."""
+    values = (str(attribute.value) for attribute in subject.get_attributes_for_oid(x509.NameOID.EMAIL_ADDRESS))
+    return tuple(sorted({f"email:{value}" for value in values if alternative_names.EMAIL.fullmatch(value)}))
 
 
 def _list_host_names(subject: x509.Name) -> tuple[str, ...]:
-    """A server's common names as DNS names: clients look for a server's name nowhere else (RFC 9525)."""
-    common = (str(extension.value) for extension in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME))
-    # An address in numbers, or a plain word, is no host's full name.
-    return tuple(
-        sorted(
-            {
-                f"DNS:{extension}"
-                for extension in common
-                if alternative_names.DNS_NAME.fullmatch(extension) and re.search(r"\.[^.]*[a-z]", extension)
-            }
-        )
-    )
+    """A server's common names as alternative names: clients look for a server's name nowhere else (RFC 9525)."""
+    values = (str(attribute.value) for attribute in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME))
+    return tuple(sorted({name for name in map(_derive_host_name, values) if name}))
+
+
+def _derive_host_name(value: str) -> str | None:
+    try:
+        return f"IP:{ipaddress.ip_address(value.partition('%')[0])}"
+    except ValueError:
+        # A plain word is not a host's full name.
+        is_full = alternative_names.DNS_NAME.fullmatch(value) and re.search(r"\.[^.]*[A-Za-z]", value)
+        return f"DNS:{value}" if is_full else None
 
 
 def write(content: Content, private_key: Any) -> bytes:
-    """The PEM of the request, signed by the key itself.
+    """The PEM of a request without a challenge password, signed by the key itself.
 
     Args:
         content: as ``read_wanted`` returned it for this key.
@@ -221,7 +248,10 @@ def content_of(request: x509.CertificateSigningRequest) -> Content:
     hash_name = _read_hash_name(request)
     key_id, bits = identity.key_id_of_public_key(request.public_key()), _list_bits(values.get(_KEY_USAGE))
     further = _read_further(request, dict(extensions))
-    return Content(key_id, request.subject, alternatives, bits, purposes, authority, extensions, hash_name, further)
+    content = Content(key_id, request.subject, alternatives, bits, purposes, authority, extensions, hash_name, further)
+    return replace(
+        content, challenge_password=challenge_passwords.find(request.public_bytes(serialization.Encoding.DER))
+    )
 
 
 def _read_hash_name(request: x509.CertificateSigningRequest) -> str | None:

@@ -8,20 +8,22 @@
 2. what is not valid now;
 3. what has no key usage, or one that the request does not ask for: so an archived key never gets one that signs.
    A certificate for TLS alone may add keyEncipherment or keyAgreement, as most CAs do;
-4. what has an extended key usage that the key's usage does not allow, or none where the request asks for some
+4. what has an extended key usage that the key's usage does not allow, or lacks one that the request asks for
    (for keys that encrypt, by _usage/usages.py);
 5. an authority's certificate that was not asked for;
 6. what its issuer has not signed, where the issuer's certificate is known;
 7. what the policy forbids.
 
-Names and further extensions may differ: an authority has rules of its own. A warning names what it has changed.
+Anything else may differ: a CA has rules of its own. A warning names what it has changed or shortened.
 """
 
 from __future__ import annotations
 
 import datetime
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -53,11 +55,13 @@ class Issued:
         facts: of the certificate.
         shown: the same for people, as ``private_key_info`` shows certificates.
         loaded: objects of cryptography, the certificate first.
+        unused: the subjects of other certificates that came with them.
     """
 
     facts: CertificateFacts
     shown: dict
     loaded: tuple[x509.Certificate, ...] = field(repr=False)
+    unused: str = ""
 
     @property
     def pem(self) -> str:
@@ -91,6 +95,8 @@ class Terms:
         policy: the option as the user wrote it, or None.
         issued_by: the issuer's certificate in PEM, or None where it is not known.
         may_exceed: steps 3 and 4 only warn if the certificate allows what was requested and more.
+        allowed_bits: the key usage bits that step 3 allows, if not those of the CSR.
+        days: the validity period that was requested, if any.
     """
 
     asked: Content
@@ -98,20 +104,28 @@ class Terms:
     policy: object = None
     issued_by: str | None = None
     may_exceed: bool = False
+    allowed_bits: tuple[str, ...] = ()
+    days: int | None = None
+
+    @property
+    def bits(self) -> tuple[str, ...]:
+        """The key usage bits that step 3 allows."""
+        return self.allowed_bits or self.asked.key_usage
 
 
-def read(pem: str) -> Issued:
-    """The certificates in a text.
+def read(pem: str, key_id: str | None = None) -> Issued:
+    """The certificates in a text. With ``key_id`` it is a CA's reply, in which that key's path is looked for.
 
     Raises:
         CertificateRefused: there is none, or one cannot be read.
     """
     try:
-        parsed = certificate_reading.parse(pem.encode(), "the issuer's answer")
+        parsed = (replies.parse if key_id else certificate_reading.parse)(pem.encode(), "the issuer's answer")
         if any(part.kind != certificate_parts.CERTIFICATE for part in parsed):
             raise FormatError("there is a certificate request in it")
-        loaded = tuple(x509.load_der_x509_certificate(part.der) for part in parsed)
-        return Issued(parsed[0], describe.describe_certificate(parsed[0]), loaded)
+        path = replies.build_path(parsed, key_id) if key_id else parsed
+        loaded = tuple(x509.load_der_x509_certificate(part.der) for part in path)
+        return Issued(path[0], describe.describe_certificate(path[0]), loaded, replies.name_unused(parsed, path))
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise CertificateRefused(f"it is no certificate that can be read: {error}") from error
 
@@ -126,22 +140,36 @@ def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
     if facts.key_id != asked.key_id:  # 1
         raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
     issued.check_moment()  # 2
+    _require_purposes(facts, asked)  # 4
     excess = _check_usages(facts, terms, terms.usage) if terms.usage else []  # 3, 4
     if issued.shown["ca"] and not asked.certificate_authority:  # 5
         raise CertificateRefused("it makes the key an authority's, which was not asked for")
     _judge_signatures(issued, terms.issued_by)  # 6
-    changed = [*excess, *_list_changed(issued, asked)]
+    changed = [*excess, *_list_changed(issued, asked), *_list_changed_limits(issued, terms, bool(excess))]
     warnings = [f"{place}: the issuer has changed what was asked for: {'; '.join(changed)}"] if changed else []
+    if issued.unused:
+        warnings.append(f"{place}: left out certificates of the reply that are not in its chain: {issued.unused}")
     return warnings + (_check_policy(terms.policy, place, terms.usage, issued) if terms.usage else [])  # 7
+
+
+def _require_purposes(facts: CertificateFacts, asked: Content) -> None:
+    given = facts.extended_key_usage or ()
+    if given and (lacking := [oid for oid in asked.purposes if oid not in given]):
+        raise CertificateRefused(
+            f"it is for {_name_purposes(given)}, and lacks the requested {_name_purposes(lacking)}"
+        )
+
+
+def _name_purposes(oids: Iterable[str]) -> str:
+    return ", ".join(map(usages.name_extended_key_usage, oids))
 
 
 def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str]:
     try:
-        _judge_key_usage(facts, terms.asked, usage)
+        _judge_key_usage(facts, terms.bits, usage)
         _judge_purposes(facts, terms.asked, usage)
     except CertificateRefused as error:
-        pairs = ((terms.asked.key_usage, facts.key_usage), (terms.asked.purposes, facts.extended_key_usage))
-        if not terms.may_exceed or any(asked and given and set(asked).isdisjoint(given) for asked, given in pairs):
+        if not terms.may_exceed or (terms.bits and facts.key_usage and set(terms.bits).isdisjoint(facts.key_usage)):
             raise
         return [str(error)]
     return []
@@ -170,12 +198,12 @@ def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> lis
     return policy_enforcement.refuse_violations((place, violation) for violation in violations)
 
 
-def _judge_key_usage(facts: CertificateFacts, asked: Content, usage: str) -> None:
+def _judge_key_usage(facts: CertificateFacts, bits: tuple[str, ...], usage: str) -> None:
     is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
-    surplus = [] if is_tls else [bit for bit in facts.key_usage or () if bit not in asked.key_usage]
+    surplus = [] if is_tls else [bit for bit in facts.key_usage or () if bit not in bits]
     if surplus or not (facts.key_usage or (facts.is_for_efs and usage in usages.NONSIGNING)):
         what = f"allows {', '.join(surplus)}" if surplus else "has no key usage, and so allows everything"
-        most = ", ".join(asked.key_usage)
+        most = ", ".join(bits)
         raise CertificateRefused(f"it {what}, and the key's usage is {usage}: have one issued with no more than {most}")
 
 
@@ -188,19 +216,15 @@ def _judge_purposes(facts: CertificateFacts, asked: Content, usage: str) -> None
         allowed += filter(usages.is_own, asked.purposes)
         surplus = tuple(oid for oid in facts.extended_key_usage or () if oid not in allowed)
     if surplus:
-        named = ", ".join(map(usages.name_extended_key_usage, surplus))
-        raise CertificateRefused(f"it is for {named}, which the usage {usage} does not allow")
+        raise CertificateRefused(f"it is for {_name_purposes(surplus)}, which the usage {usage} does not allow")
     if asked.purposes and not facts.extended_key_usage:
-        named = ", ".join(map(usages.name_extended_key_usage, asked.purposes))
+        named = _name_purposes(asked.purposes)
         raise CertificateRefused(f"it has no extended key usage, and so is for everything and not only for {named}")
 
 
 def _judge_signatures(issued: Issued, issued_by: str | None) -> None:
-    above = list(issued.loaded[1:])
-    if issued_by is not None:
-        # What the issuer calls its own certificate goes before what stands in the chain.
-        above = [read(issued_by).loaded[0], *above[1:]]
-    for certificate, issuer in zip(issued.loaded, above):
+    known = [] if issued_by is None else [(issued.loaded[0], read(issued_by).loaded[0])]
+    for certificate, issuer in (*known, *zip(issued.loaded, issued.loaded[1:])):
         if certificate.issuer != issuer.subject or not is_signed_by(certificate, issuer.public_key()):
             names = [describe.make_printable(part.subject.rfc4514_string()) for part in (certificate, issuer)]
             raise CertificateRefused(f"the certificate of {names[0]} is not signed by {names[1]}, its issuer")
@@ -218,7 +242,26 @@ def _list_changed(issued: Issued, asked: Content) -> list[str]:
     ):
         if names:
             changed.append(f"{what} {describe.make_printable(', '.join(sorted(names)))}")
-    present = {extension.oid.dotted_string for extension in issued.loaded[0].extensions}
+    values = certificate_parts.read(issued.facts.der, tolerant=True).extensions or {}
     return changed + [
-        f"left out the extension {extension.oid}" for extension in asked.further if extension.oid not in present
+        f"{'changed' if extension.oid in values else 'left out'} the extension {extension.oid}"
+        for extension in asked.further
+        if values.get(extension.oid, b"").hex() != extension.value
     ]
+
+
+def _list_changed_limits(issued: Issued, terms: Terms, excess_is_named: bool) -> Iterator[str]:
+    """What the CSR leaves open is the CA's choice, and no change."""
+    facts, asked = issued.facts, terms.asked
+    usage_pairs = ((asked.key_usage, facts.key_usage), (asked.purposes, facts.extended_key_usage))
+    for wanted, given in () if excess_is_named else usage_pairs:
+        if wanted and given and set(wanted) != set(given):
+            yield f"it allows {_name_purposes(given)} instead of {_name_purposes(wanted)}"
+    if "keyCertSign" in asked.key_usage and asked.certificate_authority and not facts.is_authority:
+        yield "it is not a CA certificate"
+    critical = {extension.oid.dotted_string: extension.critical for extension in issued.loaded[0].extensions}
+    if asked.is_for_time_stamps and critical.get(x509.ExtendedKeyUsage.oid.dotted_string) is False:
+        yield "its extended key usage is not critical, which timeStamping requires"
+    begin, end = (times.parse(issued.shown[name]) for name in ("not_before", "not_after"))
+    if terms.days and (end - begin + _CLOCKS).days < terms.days:
+        yield f"it expires at {issued.shown['not_after']}, before the {terms.days} days are over"

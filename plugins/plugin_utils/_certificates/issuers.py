@@ -45,7 +45,10 @@ def issuer_of(item: Mapping, default: object) -> dict[str, Any] | None:
         if "issuer" in item:
             raise OptionError(f"issuer: {item.get('key')} has no request with a path, so there is nothing to sign")
         return None
-    return _check(item.get("issuer", default), str(item.get("key")))
+    issuer = _check(item.get("issuer", default), str(item.get("key")))
+    if "tasks" not in issuer and {**item, **item["request"]}.get("challenge_password"):
+        raise OptionError(f"challenge_password: of {item.get('key')}: only an issuer with tasks can use one; omit it")
+    return issuer
 
 
 def _check(issuer: object, key: str) -> dict[str, Any]:
@@ -96,6 +99,10 @@ def identify(issuer: Mapping) -> str:
         return ""
 
 
+def _pick_days(settings: object) -> dict:
+    return {"days": settings["days"]} if isinstance(settings, Mapping) and settings.get("days") else {}
+
+
 def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool = False) -> list[dict[str, Any]]:
     """One item per issuer: ``kind``, ``settings``, and ``certificates``, which key_certificate takes as ``keys``.
 
@@ -118,8 +125,8 @@ def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool =
         files = {"key": item.get("key"), "certificate": certificate_of(item)}
         known.append({**files, **asked, **usage, **renewed, **more})
     return [
-        {"kind": kind, "settings": settings, "certificates": [{**item, "issuer_id": issuer_id} for item in wanted]}
+        {"kind": kind, "settings": settings, "certificates": [{**item, **more} for item in wanted]}
         for issuer, wanted in groups
-        for issuer_id in [identify(issuer)]
         for kind, settings in issuer.items()
+        for more in [{"issuer_id": identify(issuer), **_pick_days(settings)}]
     ]

@@ -10,6 +10,7 @@
    somebody else's differs from the CSR, or the issuer has changed, a warning says so.
 3. A new certificate is judged (issued.py, and the policy), and only then put in its place. If it is refused, the old
    state stays, the other keys get theirs, and with a vault an event says so.
+4. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     Refusal,
     note_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import refused_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key_certificate import HANDED_OVER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
@@ -48,7 +50,8 @@ except ImportError as error:
     note_missing_library(error)
 
 _SEEN = {"request": str, "certificate": str, "digest": str, "issued": str, "newer": bool}
-_SEEN.update(asked=str, issuer_id=str, foreign_key=bool)
+_SEEN.update(asked=str, issuer_id=str, foreign_key=bool, refused=dict)
+_NOTE = {"path": str, **refused_replies.FIELDS}
 _FACTS = ("subject", "issuer", "serial", "not_before", "not_after", "key_usage", "extended_key_usage")
 
 
@@ -63,7 +66,13 @@ class _Asked:
     @property
     def digest(self) -> str:
         """Of what it requests."""
-        return canonical.hash_bytes(json.dumps(self.content.facts(), sort_keys=True).encode())
+        # Certificates from earlier CSRs for timeStamping, where it was not critical, are unusable and get replaced.
+        facts = {**self.content.facts(), **({"critical": True} if self.content.is_for_time_stamps else {})}
+        return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
+
+    def identify_order(self, item: dict) -> str:
+        """The digest of what is requested from which issuer."""
+        return canonical.hash_bytes(f"{self.digest} {item['issuer_id'] or ''}".encode())
 
 
 @dataclass(frozen=True)
@@ -77,6 +86,8 @@ class _Plan:
         problem: why there is no certificate to keep; empty when there is one.
         after: the one that takes its place, or None.
         refusal: why what was issued does not.
+        refused: what was issued, if it is refused and can be read.
+        note: the host's note of that refusal, or of an earlier one that still applies.
         warnings: for the user.
         replaced: where the host keeps ``before`` now, or None.
     """
@@ -88,6 +99,8 @@ class _Plan:
     problem: str
     after: Issued | None = None
     refusal: Refusal | None = None
+    refused: Issued | None = None
+    note: dict | None = None
     warnings: tuple[str, ...] = ()
     replaced: str | None = None
 
@@ -100,12 +113,11 @@ def run(task: ControllerTask) -> dict:
         HostFailed: CertificateRefused or PolicyRefused: what was issued is not used; all others are in their places.
     """
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
-    refused = [(plan, plan.refusal) for plan in plans if plan.refusal]
+    is_new = any(plan.refusal and not plan.note for plan in plans)
     if not task.check_mode:
-        kept = _write(task, plans)
-        plans = [replace(plan, replaced=kept.get(plan.item["certificate"])) for plan in plans]
-    if refused:
-        _refuse(task, refused, [_make_row(plan) for plan in plans])
+        plans = _write(task, plans)
+    if refused := [(plan, plan.refusal) for plan in plans if plan.refusal]:
+        _refuse(task, refused, [_make_row(plan) for plan in plans], is_new)
     return {
         "changed": any(plan.problem for plan in plans),
         "results": [_make_row(plan) for plan in plans],
@@ -124,6 +136,7 @@ def _look(task: ControllerTask) -> list[dict]:
     with checked_form("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, _SEEN, "a row")
+            canonical.check_fields(row["refused"], _NOTE, "a refusal")
         if len(reply.results) != len(task.params["keys"]):
             raise FormatError("the rows are not those of the task")
     return list(reply.results)
@@ -136,6 +149,9 @@ def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
         remarks = _list_remarks(item, seen, asked, before) if asked and before and not problem else ()
         plan = _Plan(item, seen, asked, before, problem, warnings=tuple(remarks))
         answer = item["issued"] or ("" if task.check_mode else seen["issued"])
+        if problem and not answer and asked and seen["refused"]["order"] == asked.identify_order(item):  # 4
+            refusal = CertificateRefused(describe.make_printable(seen["refused"]["problem"]))
+            return replace(plan, refusal=refusal, note=seen["refused"])
         if not problem or not answer:
             if problem and not task.check_mode:
                 raise OptionError(
@@ -175,7 +191,8 @@ def _read_asked(task: ControllerTask, item: dict, seen: dict) -> _Asked | None:
     if usage == CONFLICT:
         raise OptionError("usage: is missing, and the request does not say one; say what the key is for")
     if item["subject"] or item["subject_alt_name"]:
-        wanted = request_profiles.read_wanted(item, usage, content.key_id, algorithm).facts()
+        expected = request_profiles.read_wanted(item, usage, content.key_id, algorithm)
+        wanted = (expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)).facts()
         differing = [name for name, value in content.facts().items() if value != wanted[name]]
         if differing:
             raise OptionError(
@@ -243,18 +260,18 @@ def _list_remarks(item: dict, seen: dict, asked: _Asked, kept: Issued) -> Iterat
 
 
 def _judge(task: ControllerTask, plan: _Plan, asked: _Asked, answer: str) -> _Plan:
-    place = plan.item["certificate"]
+    place, after = plan.item["certificate"], None
     try:
-        after = issued.read(answer)
-        terms = issued.Terms(asked.content, asked.usage, task.policy, plan.item["issued_by"])
+        after = issued.read(answer, asked.content.key_id)
+        terms = issued.Terms(asked.content, asked.usage, task.policy, plan.item["issued_by"], days=plan.item["days"])
         warnings = issued.validate(after, terms, place)
     except Refusal as error:
-        return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, refusal=error)
+        return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, refusal=error, refused=after)
     return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, after, warnings=tuple(warnings))
 
 
-def _write(task: ControllerTask, plans: Sequence[_Plan]) -> dict[str, str | None]:
-    """By path, where the host keeps the certificate that was replaced."""
+def _write(task: ControllerTask, plans: Sequence[_Plan]) -> list[_Plan]:
+    """The plans, with where the host keeps what was replaced or refused."""
     wanted = [
         {
             "path": plan.item["certificate"],
@@ -268,17 +285,42 @@ def _write(task: ControllerTask, plans: Sequence[_Plan]) -> dict[str, str | None
     # What was handed over in a file is used up, or refused for good.
     judged = [plan for plan in plans if plan.seen["issued"] and (plan.after or plan.refusal)]
     handed = [plan.item["certificate"] + HANDED_OVER for plan in judged]
-    rows = task.call("write", {"write": wanted, "remove": handed}).results if wanted or handed else []
+    refused = [
+        {
+            **{"path": plan.item["certificate"], "content": plan.refused.pem, "serial": plan.refused.shown["serial"]},
+            **{"order": plan.asked.identify_order(plan.item), "problem": str(plan.refusal)},
+        }
+        for plan in plans
+        if plan.refused and plan.asked
+    ]
+    if not (wanted or handed or refused):
+        return list(plans)
+    reply = task.call("write", {"write": wanted, "remove": handed, "refused": refused})
     with checked_form("its certificates"):
-        for row in rows:
+        for row in reply.results:
             canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
-    return {row["path"]: row["replaced"] or None for row in rows}
+        canonical.check_fields(reply.relay, {one["path"]: dict for one in refused}, "the refusals")
+        for note in reply.relay.values():
+            canonical.check_fields(note, _NOTE, "a refusal")
+    kept = {row["path"]: row["replaced"] or None for row in reply.results}
+    return [
+        replace(plan, replaced=kept.get(path), note=reply.relay.get(path, plan.note))
+        for plan in plans
+        for path in [plan.item["certificate"]]
+    ]
 
 
-def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict]) -> None:
+def _explain_note(note: dict | None) -> str:
+    if note is None:
+        return ""
+    serial, reply, path = (describe.make_printable(note[name]) for name in ("serial", "reply", "path"))
+    return f" (serial number {serial}, kept in {reply}; no other is ordered until you remove {path})"
+
+
+def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict], is_new: bool) -> None:
     """Raise the first refusal, with the others' messages."""
-    messages = [f"{plan.item['certificate']}: {refusal}" for plan, refusal in refused]
-    if task.vault is not None and not task.check_mode:
+    messages = [f"{plan.item['certificate']}: {refusal}{_explain_note(plan.note)}" for plan, refusal in refused]
+    if is_new and task.vault is not None and not task.check_mode:
         key_ids = [plan.asked.content.key_id if plan.asked else "" for plan, dummy in refused]
         keys = host_claims.list_event_keys(task.vault, task.host, list(zip(key_ids, messages)))
         task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
@@ -301,7 +343,7 @@ def _make_row(plan: _Plan) -> dict:
         "replaced": plan.replaced,
         "key_id": plan.asked.content.key_id if plan.asked else None,
         "usage": plan.asked.usage if plan.asked else plan.item["usage"],
-        "request": plan.asked.pem if plan.asked else None,
+        "request": plan.asked.pem if plan.asked and plan.asked.content.challenge_password is None else None,
         **(_describe(shown) if shown else dict.fromkeys(_FACTS)),
     }
 

@@ -12,9 +12,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, Refusal, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate.rotation_files import aside, next_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content
@@ -27,7 +28,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_SEEN = dict.fromkeys(("certificate", "request", "digest", "problem", "archived_usage"), str)
+_SEEN = dict.fromkeys(("certificate", "request", "digest", "problem", "archived_usage", "unused"), str)
 
 
 @dataclass(frozen=True)
@@ -51,12 +52,22 @@ def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict
         return Verdict(seen["digest"], seen["problem"])
     path, usage = next_of(aside(item, "certificate")), seen["archived_usage"] or item["usage"] or row["usage"]
     try:
-        certificate = issued.read(seen["certificate"])
+        certificate = replace(issued.read(seen["certificate"]), unused=describe.make_printable(seen["unused"]))
+    except Refusal as error:
+        return Verdict(seen["digest"], f"{path}: {error}")
+    try:
         terms = _make_terms(certificate, seen, row["next_key_id"], usage if usage in USAGE_BITS else None)
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
-        return Verdict(seen["digest"], f"{path}: {error}")
+        return Verdict(seen["digest"], f"{path}: {error}{_explain_kept(certificate, row['next_key_id'])}")
     return Verdict(seen["digest"], None, tuple(warnings))
+
+
+def _explain_kept(certificate: issued.Issued, key_id: str) -> str:
+    """The role rotate orders no other certificate while a problem ends like this. A leftover may be overwritten."""
+    if certificate.facts.key_id != key_id or (certificate.shown["not_after"] or "") < times.write_time(times.now()):
+        return ""
+    return f". Have the serial number {certificate.shown['serial']} revoked, and remove the file to order another"
 
 
 def _make_terms(certificate: issued.Issued, seen: dict, key_id: str, usage: str | None) -> issued.Terms:
@@ -65,10 +76,10 @@ def _make_terms(certificate: issued.Issued, seen: dict, key_id: str, usage: str 
     asked = _read_request(seen["request"])
     if asked is None or asked.key_id != key_id:
         names = certificate.loaded[0].subject, certificate.names[1]
-        asked = Content(key_id, *names, bits, (), usage in (None, "certificate_signing"), frozenset(), None, ())
+        asked = Content(key_id, *names, (), (), usage in (None, "certificate_signing"), frozenset(), None, ())
     if not seen["archived_usage"]:
-        return issued.Terms(replace(asked, key_usage=asked.key_usage or bits), usage, may_exceed=True)
-    return issued.Terms(replace(asked, key_usage=tuple(sorted(usages.NONSIGNING_BITS))), usage)
+        return issued.Terms(asked, usage, may_exceed=True, allowed_bits=asked.key_usage or bits)
+    return issued.Terms(asked, usage, allowed_bits=tuple(sorted(usages.NONSIGNING_BITS)))
 
 
 def _read_request(text: str) -> Content | None:

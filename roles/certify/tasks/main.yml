@@ -14,6 +14,8 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   check_mode: true
   changed_when: ansible_check_mode and __keyops_certificates.changed | default(false) | bool
+  # An earlier refusal fails the host further down, after the other keys have their certificates.
+  failed_when: __keyops_certificates is failed and __keyops_certificates.error_class | default('') != 'CertificateRefused'
   register: __keyops_certificates
   when: __keyops_issuers | length > 0
 
@@ -30,6 +32,11 @@
 - name: Fail where the PKI engine did not sign
   ansible.builtin.include_tasks: unsigned.yml
   when: __keyops_unsigned | default([]) | length > 0
+
+- name: Fail where a refused certificate is not ordered again
+  ansible.builtin.fail:
+    msg: "{{ __keyops_certificates.msg }}"
+  when: __keyops_certificates.error_class is defined
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

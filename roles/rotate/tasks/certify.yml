@@ -11,7 +11,8 @@
 
 - name: Have them issued
   ansible.builtin.include_tasks: "{{ keyops_rotation_certify }}"
-  loop: "{{ __keyops_successors_found.results | selectattr('state', 'eq', 'waiting') }}"
+  # A certificate that was refused stays, and is not ordered again (successor_certificates.py).
+  loop: "{{ __keyops_successors_found.results | selectattr('state', 'eq', 'waiting') | rejectattr('problem', 'search', 'to order another$') }}"
   loop_control:
     loop_var: __keyops_row
     label: "{{ __keyops_row.next }}"

@@ -122,7 +122,7 @@ def _connect(files: dict[int, _Surveyed], lines_of: dict[str, list[int]]) -> Ite
 def _describe(members: list[_Surveyed], elsewhere: dict[str, dict[bytes, CertificateFacts]]) -> dict:
     own = {digest for file in members for digest in file.own}
     evidence = [
-        [facts.source, canonical.encode(facts.der)]
+        [facts.source, canonical.encode(facts.public_der)]
         for secret_id in sorted({secret_id for file in members for secret_id in file.secret_ids})
         for facts in elsewhere.get(secret_id, {}).values()
         if canonical.hash_bytes(facts.der) not in own

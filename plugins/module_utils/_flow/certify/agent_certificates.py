@@ -136,14 +136,12 @@ def _issue(params: dict, missing: list[str], key: Any) -> list[_files.NewFile]:
             raise OptionError(
                 f"{purpose}_request: it is for a key that has another task; an agent's keys are different"
             )
-    if "signing_certificate" in missing:
-        issuer = requests["signing"].subject
-    else:
-        content = _files.read_file(params["signing_certificate"], KEY_FILE_LIMIT)
-        issuer = _load_certificate(content, "signing_certificate").subject
+    kept = None if "signing_certificate" in missing else _find_certificate(params, [], "signing_certificate")
+    issuer = (kept or requests["signing"]).subject
+    identifier = certificate_signature.identify_issuer(key.public_key(), kept)
     named = {f"{purpose}_certificate": request for purpose, request in requests.items()}
     return [
-        _files.NewFile(params[name], _make_certificate(named[name], issuer, key, params["days"]), 0o644)
+        _files.NewFile(params[name], _make_certificate(named[name], issuer, identifier, key, params["days"]), 0o644)
         for name in missing
     ]
 
@@ -177,7 +175,13 @@ def _parse(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ..
     return parsed
 
 
-def _make_certificate(request: x509.CertificateSigningRequest, issuer: x509.Name, key: Any, days: int) -> bytes:
+def _make_certificate(
+    request: x509.CertificateSigningRequest,
+    issuer: x509.Name,
+    identifier: x509.AuthorityKeyIdentifier,
+    key: Any,
+    days: int,
+) -> bytes:
     if not 1 <= days <= 36500:
         raise OptionError("days: it must be 1 to 36500")
     now = times.now()
@@ -185,6 +189,10 @@ def _make_certificate(request: x509.CertificateSigningRequest, issuer: x509.Name
     # An hour back: the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=days))
+    own = [x509.SubjectKeyIdentifier.from_public_key(request.public_key()), identifier]
     for extension in request.extensions:
-        builder = builder.add_extension(extension.value, extension.critical)
+        if extension.oid not in (value.oid for value in own):
+            builder = builder.add_extension(extension.value, extension.critical)
+    for value in own:
+        builder = builder.add_extension(value, critical=False)
     return certificate_signature.sign(builder, key).public_bytes(serialization.Encoding.PEM)

@@ -118,7 +118,8 @@ def _certify(params: dict, key: Any) -> bytes:
     signing = agent_certificate.read_certificate(
         _files.read_file(params["signing_certificate"], KEY_FILE_LIMIT), "signing_certificate", None
     )
-    name = x509.load_der_x509_certificate(signing).subject
+    issuer = x509.load_der_x509_certificate(signing)
+    name = issuer.subject
     now = times.now()
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
     # An hour back: the clocks of agents and hosts differ.
@@ -127,5 +128,6 @@ def _certify(params: dict, key: Any) -> bytes:
     builder = builder.add_extension(x509.BasicConstraints(False, None), critical=True)
     usage = x509.KeyUsage(False, False, True, False, False, False, False, False, False)
     builder = builder.add_extension(usage, critical=True)
+    builder = builder.add_extension(certificate_signature.identify_issuer(issuer.public_key(), issuer), critical=False)
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
         return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

@@ -11,9 +11,10 @@ controller validates them (plugin_utils/_certificates/issued.py).
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import path_in_errors
@@ -40,10 +41,14 @@ class CertificateFile:
         """The parts without CSRs."""
         return [part for part in self.parts if part.kind == certificate_parts.CERTIFICATE]
 
+    def keep_path(self, key_id: str) -> CertificateFile:
+        """With only the certificate of this key and its issuers, in that order."""
+        return replace(self, parts=replies.build_path(self.parts, key_id) or self.parts)
+
     @property
     def text(self) -> str:
-        """The parts as PEM (RFC 7468)."""
-        return b"".join(pem.write(part.kind.upper(), part.der) for part in self.parts).decode()
+        """The parts as PEM (RFC 7468), without challenge passwords."""
+        return b"".join(pem.write(part.kind.upper(), part.public_der) for part in self.parts).decode()
 
 
 def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
@@ -57,6 +62,17 @@ def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
                 certificates = key_bundles.import_keystores().read(existing.content, passphrase).certificates
             return CertificateFile(existing, tuple(certificate_reading.read_der(der, path) for der in certificates))
         return CertificateFile(existing, certificate_reading.parse(existing.content, path))
+    except FormatError as error:
+        return CertificateFile(existing, (), str(error))
+
+
+def read_reply(path: str) -> CertificateFile | None:
+    """As ``read``, for a file from a CA, which may also be PKCS#7."""
+    existing = _files.read_existing(path, follow_links=True)
+    if existing is None:
+        return None
+    try:
+        return CertificateFile(existing, replies.parse(existing.content, path))
     except FormatError as error:
         return CertificateFile(existing, (), str(error))
 

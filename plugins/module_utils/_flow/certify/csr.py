@@ -43,6 +43,8 @@ _LIMIT = 1024 * 1024
 #: Of a new file that no mode is named for, and the widest: whoever can write a request can have another key certified
 #: under this name.
 _MODE = 0o644
+#: The same two for a request with a challenge password.
+_SECRET_MODE, _WIDEST_SECRET_MODE = 0o600, 0o640
 
 
 @dataclass(frozen=True)
@@ -178,6 +180,8 @@ def _plan_readable(item: dict, state_dir: str, check_mode: bool, tokens: Any) ->
     existing, before = _read_existing(place["path"], statement.read if statement else request_profiles.read)
     if before != content:
         _files.check_target(place["path"], item["owner"], item["group"])
+    if content.challenge_password:
+        place["mode"] = _choose_secret_mode(_read_mode(item["mode"]), existing)
     more = {"content": content, "existing": existing, "before": before, "statement": statement}
     return _Planned(**place, key=key, usage=usage, warning=warning, **more)
 
@@ -192,6 +196,12 @@ def _read_mode(text: str | None) -> int | None:
     if mode & ~_MODE or not mode & 0o400:
         raise OptionError("mode: a request is read by its owner and written by nobody else; use '0644' or '0640'")
     return mode
+
+
+def _choose_secret_mode(mode: int | None, existing: _files.ExistingFile | None) -> int:
+    if mode is not None and mode & ~_WIDEST_SECRET_MODE:
+        raise OptionError("mode: everybody could read the challenge password in the CSR; use '0600' or '0640'")
+    return mode or (existing.mode if existing and not existing.mode & ~_WIDEST_SECRET_MODE else _SECRET_MODE)
 
 
 def _read_existing(
@@ -228,12 +238,21 @@ def _sign(plan: _Planned) -> bytes:
         return bytes(plan.statement.write(plan.content, plan.key.facts.public_key))
     if not isinstance(plan.key, PrivateKey):
         return bytes(plan.key.request(plan.content))
-    return request_profiles.write(plan.content, key_file.check_fully(plan.key))
+    content, facts, key = plan.content, plan.key.facts, key_file.check_fully(plan.key)
+    if not content.challenge_password:
+        return request_profiles.write(content, key)
+    # cryptography has no public way to choose the string type of an attribute. Not at the top: few CSRs have one.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, possession_statement
+
+    signer = possession_statement.signer_of(key)
+    return foreign_request.write(
+        content, facts.public_key, facts.algorithm, lambda info: signer.sign(info, content.signature_hash)
+    )
 
 
 def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> dict:
     kept = plan.existing.content if plan.existing and not plan.rewrites else None
-    request = written or kept
+    request = None if plan.content and plan.content.challenge_password else written or kept
     facts = plan.content.facts() if plan.content else {}
     return {
         **{"key": plan.item["key"], "path": plan.path, "usage": plan.usage or plan.item["usage"], "changed": changed},

@@ -5,9 +5,10 @@
 """The files of requests and certificates, for key_certificate: the controller judges, and this reads and writes.
 
 Step ``look``: the existing files, as results. Nothing but certificates and requests leaves the host, whatever the paths
-name. Step ``write``: the relay is ``{"write": [{"path", "content", "digest", "asked"}], "remove": [paths]}``, and the
-results are ``{"path", "replaced"}``. A file is replaced whole, and only while it is as it was looked at. The
-certificate that it had is kept first (installed_certificates.py).
+name. Step ``write``: the relay is ``{"write": [{"path", "content", "digest", "asked"}], "remove": [paths],
+"refused": [...]}``, and the results are ``{"path", "replaced"}``. A file is replaced whole, and only while it is as it
+was looked at. The certificate that it had is kept first (installed_certificates.py). The relay that comes back has the
+note of each refused reply by its path (refused_replies.py).
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import (
     certificate_files,
     installed_certificates,
+    refused_replies,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.certificate_files import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
@@ -47,10 +49,15 @@ def run(task: HostTask) -> FlowResult:
     """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == "write":
+        for refused in task.relay["refused"]:
+            refused_replies.keep(state_dir, refused)
         rows = _write(task.relay["write"], {item["certificate"]: item for item in task.params["keys"]}, state_dir)
         for path in task.relay["remove"]:
             _files.remove(path)
-        return FlowResult(True, rows)
+        for row in rows:
+            refused_replies.forget(state_dir, row["path"])
+        notes = {one["path"]: refused_replies.read_note(state_dir, one["path"]) for one in task.relay["refused"]}
+        return FlowResult(True, rows, relay=notes)
     _check_paths(task.params["keys"])
     return FlowResult(False, [_look_at(item, state_dir) for item in task.params["keys"]])
 
@@ -71,7 +78,7 @@ def _check_paths(items: Sequence[dict]) -> None:
 
 def _look_at(item: dict, state_dir: str) -> dict:
     request, found = _read(item["path"], certificate_parts.REQUEST), _read_certificate(item)
-    issued = None if item["issued"] else _read(item["certificate"] + HANDED_OVER, certificate_parts.CERTIFICATE)
+    issued = None if item["issued"] else _read_reply(item["certificate"] + HANDED_OVER)
     texts = {"request": request, "certificate": found, "issued": issued}
     row: dict = {name: file.text if file else "" for name, file in texts.items()}
     has_both = bool(row["request"] and row["certificate"])
@@ -82,6 +89,7 @@ def _look_at(item: dict, state_dir: str) -> dict:
         "newer": has_both and _read_time_of_change(item["path"]) > _read_time_of_change(item["certificate"]),
         "asked": note.asked if note else "",
         "issuer_id": note.issuer_id if note else "",
+        "refused": refused_replies.read_note(state_dir, item["certificate"]),
         "foreign_key": has_both and note is None and _is_foreign_key(item),
     }
 
@@ -98,6 +106,9 @@ def _is_foreign_key(item: dict) -> bool:
 
 
 def _read_certificate(item: dict) -> CertificateFile | None:
+    if item["certificate"].endswith(".next") and not key_bundles.is_wanted(item):  # it may be as a CA sent it
+        reply, request = _read_reply(item["certificate"]), _read(item["path"], certificate_parts.REQUEST)
+        return reply.keep_path(request.parts[0].key_id) if reply and request and request.parts else reply
     if not key_bundles.is_wanted(item):
         return _read(item["certificate"], certificate_parts.CERTIFICATE)
     found = certificate_files.read(item["certificate"], item["passphrase"])
@@ -115,7 +126,14 @@ def _read_time_of_change(path: str) -> int:
 
 def _read(path: str, kind: str) -> CertificateFile | None:
     """The file with certificates or CSRs, or None; raises FileError if it holds something else."""
-    found = certificate_files.read(path)
+    return _check_kind(certificate_files.read(path), path, kind)
+
+
+def _read_reply(path: str) -> CertificateFile | None:
+    return _check_kind(certificate_files.read_reply(path), path, certificate_parts.CERTIFICATE)
+
+
+def _check_kind(found: CertificateFile | None, path: str, kind: str) -> CertificateFile | None:
     if found is None:
         return None
     content = found.file.content

@@ -93,15 +93,17 @@ class TokenKey:
                 "the key was made without its request, and its token lets it sign none later. Have its certificate "
                 "issued from its public key (private_key_info returns it), or make a key with request: in private_key"
             )
+        if item.get("challenge_password"):
+            raise OptionError("challenge_password: the token lets this key sign no further CSR; omit the option")
         if not any(item.get(name) for name in _CONTENT):
             return self.kept[1]
         wanted = request_profiles.read_wanted(item, usage, facts.key_id, facts.algorithm)
-        if wanted != self.kept[1]:
+        if self.kept[1] not in (wanted, request_profiles.omit_derived_emails(wanted, item)):
             raise OptionError(
                 f"subject: the request that was made with this key says {_show(self.kept[1])}; its token lets it sign "
                 "no other. Ask for the same, or leave the options out, or replace the key"
             )
-        return wanted
+        return self.kept[1]
 
     def request(self, content: request_profiles.Content) -> bytes:
         """The PEM of the request.

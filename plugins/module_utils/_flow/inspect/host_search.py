@@ -157,7 +157,7 @@ def _make_certificate_row(
     is_root = row.get("ca") and row.get("self_signed")
     content = (
         base64.b64encode(facts.der).decode("ascii")
-        if with_content and not is_root and len(facts.der) <= _LARGEST_CONTENT
+        if with_content and not (is_root or facts.has_secret) and len(facts.der) <= _LARGEST_CONTENT
         else None
     )
     return {"paths": paths, "more_paths": placed.more_paths, **row, "content": content}

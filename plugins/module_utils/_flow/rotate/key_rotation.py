@@ -217,7 +217,7 @@ def _switch(key: _Key, state_dir: str) -> dict:
         if key.now is None or key.next is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
         begun = names.Begun(key.path, key.next.key_id, key.now.key_id)
-        rotation_certificates.convert_next(key.item)
+        rotation_certificates.convert_next(key.item, begun.key_id)
         if key_bundles.is_wanted(key.item):
             rotation_certificates.bundle_next(key.item, key.now.key_id)  # 0
         _protect(key)  # 1
@@ -252,7 +252,9 @@ def _protect(key: _Key) -> None:
     if _files.needs_attributes(*attributes) or names.is_ours(attributes[0]):
         _files.set_attributes(*attributes, like=key.path)
     for option in names.list_public(key.item):
-        names.protect_next(key.item[option], names.next_of(names.aside(key.item, option)))
+        next_path = names.next_of(names.aside(key.item, option))
+        if not rotation_certificates.has_challenge_password(next_path):  # the old file may be readable by everybody
+            names.protect_next(key.item[option], next_path)
 
 
 def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:

@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
@@ -49,29 +50,36 @@ def find_problem(item: dict) -> str | None:
     return item.get("verdict", {}).get("problem")
 
 
-def describe_next(item: dict) -> dict[str, str]:
+def describe_next(item: dict, key_id: str) -> dict[str, str]:
     """The successor's certificate and CSR, for the controller."""
     path = locate_next(item)
-    found = certificate_files.read(path)
-    if found is None:
-        return {"certificate": "", "digest": "", "request": "", "problem": f"{path}: there is no certificate"}
+    reply = certificate_files.read_reply(path)
+    if reply is None:
+        return {
+            **dict.fromkeys(("certificate", "digest", "request", "unused"), ""),
+            "problem": f"{path}: there is no certificate",
+        }
+    found = reply.keep_path(key_id)
     request = certificate_files.read(names.next_of(names.aside(item, "request"))) if item["request"] else None
     problem = found.problem
     if not problem and not _is_plain(found) and pem.names_private_key(found.file.content):
-        problem = f"{path}: not standard PEM, and not converted because it also holds a private key"
+        problem = f"{path}: it needs reordering or conversion, which is not done because it also holds a private key"
     texts = {"certificate": found.text, "request": request.text if request else ""}
-    return {**texts, "digest": found.digest, "problem": problem}
+    return {
+        **texts,
+        "digest": found.digest,
+        "problem": problem,
+        "unused": replies.name_unused(reply.parts, found.parts),
+    }
 
 
-def convert_next(item: dict) -> None:
-    """Rewrite the successor's certificate as PEM. DER is kept if the certificate in use is DER, too."""
-    found = certificate_files.read(locate_next(item)) if item["certificate"] else None
-    if (
-        found is None
-        or key_bundles.is_wanted(item)
-        or _is_plain(found)
-        or (_is_der(found) and _is_der(certificate_files.read(item["certificate"])))
-    ):
+def convert_next(item: dict, key_id: str) -> None:
+    """Rewrite the successor's certificate and its chain as PEM. DER is kept if the certificate in use is DER, too."""
+    reply = certificate_files.read_reply(locate_next(item)) if item["certificate"] else None
+    if reply is None:
+        return
+    found = reply.keep_path(key_id)
+    if _is_plain(found) or (_is_der(found) and _is_der(certificate_files.read(item["certificate"]))):
         return
     protection = _files.choose_next_protection(found.file, None, None, None)
     _files.replace(_files.NewFile(locate_next(item), found.text.encode(), **protection))
@@ -106,8 +114,16 @@ def bundle_next(item: dict, old_key_id: str) -> None:
     _files.replace_all([_files.NewFile(path, content)], [key])
 
 
+def has_challenge_password(path: str) -> bool:
+    """Whether the file is a CSR with one."""
+    found = certificate_files.read(path)
+    return found is not None and any(part.has_secret for part in found.parts)
+
+
 def _is_plain(found: CertificateFile) -> bool:
-    return len(_PLAIN.findall(found.file.content)) == len(found.parts)
+    """Whether the file has these parts, in this order, as plain PEM."""
+    blocks = [b"".join(block.split()) for block in _PLAIN.findall(found.file.content)]
+    return blocks == [b"".join(pem.write("CERTIFICATE", part.der).split()) for part in found.parts]
 
 
 def _is_der(found: CertificateFile | None) -> bool:

@@ -230,7 +230,7 @@ def _switch(key: _Key, state_dir: str) -> dict:
         if key.token is None or key.now is None or key.coming is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
         begun = names.Begun(key.text, str(key.coming.key_id), str(key.now.key_id))
-        rotation_certificates.convert_next(key.item)
+        rotation_certificates.convert_next(key.item, begun.key_id)
         rotation_notes.add(state_dir, key.text, begun.old_key_id, {str(old.key_id) for old in key.olds})
         names.write_begun(state_dir, begun)
         names.keep_public(key.item, begun.old_key_id)

@@ -44,7 +44,8 @@ def _describe(task: HostTask, rows: list[dict], state_dir: str) -> dict:
         if item["certificate"] and row["state"] == "ready":
             receipt = _receipts.read_receipt(state_dir, row["next_key_id"])
             usage = receipt.usage if receipt else ""
-            certificates[row["key"]] = {**rotation_certificates.describe_next(item), "archived_usage": usage}
+            described = rotation_certificates.describe_next(item, row["next_key_id"])
+            certificates[row["key"]] = {**described, "archived_usage": usage}
     keys = [_receipts.normalize_place(row["key"]) for row in rows] if task.params.get("key_ids") else []
     return {
         "certificates": certificates,

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+import authorities
 import pytest
 import story
 from authorities import Made, authority, signed_by_openssl
@@ -131,12 +132,17 @@ GOOD = {
     [
         (GOOD["mail"][0], f"{GOOD['mail'][1]},clientAuth"),
         (f"{GOOD['mail'][0]},dataEncipherment", f"{GOOD['mail'][1]},clientAuth"),
-        ("extendedKeyUsage=msEFS",),
     ],
 )
 def test_other_forms_for_encryption_only_are_taken(case: Certified, extensions: tuple[str, ...]) -> None:
     issued = case.issue("mail", *extensions)
     assert case.run(case.item("mail", issued=issued))["changed"] and body(case.read_pem("mail") or "") == body(issued)
+
+
+def test_a_certificate_for_efs_needs_no_key_usage(case: Certified) -> None:
+    efs = {"extended_key_usage": ["msEFS"]}
+    case.request("mail", **efs)
+    assert case.run(case.item("mail", issued=case.issue("mail", "extendedKeyUsage=msEFS"), **efs))["changed"]
 
 
 TOO_MUCH = {
@@ -184,10 +190,11 @@ def test_more_than_the_usage_is_refused(case: Certified, name: str) -> None:
 def test_what_belongs_to_another_key_or_issuer_is_refused(case: Certified) -> None:
     by = case.made.certificate.read_text()
     other = authority(case.host.folder.parent / f"other-{case.host.name}")
+    namesake = authority(other.folder / case.made.folder.name)
     for issued, issuer in (
         (case.issue("tls"), by),
         (case.issue("mail"), other.certificate.read_text()),
-        (case.issue("mail") + other.certificate.read_text(), None),
+        (case.issue("mail") + namesake.certificate.read_text(), None),
         ("no certificate", None),
         (case.issue("mail")[:200], None),
     ):
@@ -290,3 +297,55 @@ def test_a_certificate_that_has_ended_or_is_cut_off_is_replaced(case: Certified,
     with pytest.raises(CertificateRefused, match="not now"):
         case.run(case.item("tls", issued=place.read_text()))
     assert case.run(case.item("tls", issued=case.issue("tls")))["changed"]
+
+
+def test_a_refused_certificate_is_kept_and_not_ordered_again(case: Certified) -> None:
+    """It is for clients, and the CSR for a server."""
+    refused = case.issue("tls", GOOD["tls"][0], "extendedKeyUsage=clientAuth")
+    serial = story.openssl("x509", "-noout", "-serial", stdin=refused.encode()).decode()[7:].strip().lower()
+    with pytest.raises(CertificateRefused):
+        case.run(case.item("tls", issued=refused, issuer_id="one"))
+    (kept,) = case.host.folder.glob(f"**/refused/*{serial}-*.pem")
+    assert kept.read_text() == refused
+    events = len(look_at_vault(case.host.vault_path).events())
+    for check_mode in (True, False):
+        with pytest.raises(CertificateRefused, match=serial):
+            case.run(case.item("tls", issuer_id="one"), check_mode=check_mode)
+    assert len(look_at_vault(case.host.vault_path).events()) == events
+    assert case.run(case.item("tls", issuer_id="two"), check_mode=True)["changed"]
+    case.request("tls", subject="CN=other")
+    assert case.run(case.item("tls", issuer_id="one", subject="CN=other"), check_mode=True)["changed"]
+    case.run(case.item("tls", issued=case.issue("tls"), subject="CN=other"))
+    assert list(kept.parent.iterdir()) == [kept]
+
+
+def test_what_the_issuer_narrowed_or_shortened_is_a_warning(case: Certified) -> None:
+    names = "subjectAltName=DNS:mail.example.com"
+    (warning,) = case.run(case.item("mail", issued=case.issue("mail", *GOOD["mail"], names)))["warnings"]
+    assert "dataEncipherment" in warning
+    for days, count in ((7, 0), (8, 1)):
+        done = case.run(case.item("tls", issued=case.issue("tls"), days=days), check_mode=True)
+        assert len(done["warnings"]) == count
+
+
+def test_the_path_is_picked_from_a_reply_in_pkcs7(case: Certified, tmp_path: Path) -> None:
+    leaf, by = case.issue("tls"), case.made.certificate.read_text()
+    (tmp_path / "all").write_text(by + authority(tmp_path / "extra").certificate.read_text() + leaf)
+    reply = story.openssl("crl2pkcs7", "-nocrl", "-certfile", tmp_path / "all", "-outform", "DER")
+    (case.host.folder / "tls.pem.issued").write_bytes(reply)
+    (warning,) = case.run(case.item("tls", issued_by=by))["warnings"]
+    assert case.read_pem("tls") == leaf + by and "CN=extra" in warning
+    (case.host.folder / "tls.pem.next").write_bytes(reply)
+    assert not case.run(case.item("tls", certificate=str(case.host.folder / "tls.pem.next")))["changed"]
+
+
+def test_only_a_csr_that_was_wrong_replaces_its_certificate(case: Certified) -> None:
+    """timeStamping was not critical in earlier releases."""
+    stamps = {"subject": None, "subject_alt_name": []}
+    usages = ("keyUsage=critical,digitalSignature,nonRepudiation", "extendedKeyUsage=timeStamping")
+    (case.host.folder / "tsa.csr").write_text(authorities.request(case.host.folder, "tsa", *usages))
+    item = case.item("tls", path=str(case.host.folder / "tsa.csr"), **stamps)
+    case.run({**item, "issued": case.issue("tsa")})
+    key = {"key": str(case.host.folder / "tsa.key"), "usage": "signature", "subject": "CN=tsa"}
+    case.host.run("csr", keys=[{**key, "path": item["path"], "extended_key_usage": ["timeStamping"]}])
+    assert case.run(item, check_mode=True)["changed"]

@@ -62,11 +62,23 @@ def test_an_unusable_certificate_leaves_the_old_key(host: story.Machine, extensi
     assert (host.folder / "web.key").read_bytes() == before
 
 
-def test_pkcs7_is_refused_as_it_is_from_an_issuer(host: story.Machine) -> None:
+@pytest.mark.parametrize("form", ["pkcs7", "reversed"])
+def test_the_path_is_picked_from_the_reply(host: story.Machine, form: str) -> None:
     path = issue(host)
-    path.write_bytes(story.openssl("crl2pkcs7", "-nocrl", "-certfile", path))
-    result = switch(host)
-    assert result["refused_certificates"] and not result["changed"]
+    leaf = path.read_bytes()
+    root = story.openssl("x509", "-in", host.folder.parent / "authority.pem")
+    path.write_bytes(root + leaf)
+    if form == "pkcs7":
+        path.write_bytes(story.openssl("crl2pkcs7", "-nocrl", "-certfile", path, "-outform", "DER"))
+    assert switch(host)["changed"] and (host.folder / "web.pem").read_bytes() == leaf + root
+
+
+def test_a_csr_with_a_challenge_password_stays_private(host: story.Machine) -> None:
+    for ending, more in (("", {}), (".next", {"challenge_password": "secret"})):
+        paths = {"key": f"{host.folder}/web.key{ending}", "path": f"{host.folder}/web.csr{ending}"}
+        host.run("csr", keys=[{**paths, "subject": "CN=web", **more}])
+    issue(host)
+    assert switch(host)["changed"] and (host.folder / "web.csr").stat().st_mode & 0o777 == 0o600
 
 
 def test_a_file_that_changes_after_validation_is_not_used(host: story.Machine) -> None:

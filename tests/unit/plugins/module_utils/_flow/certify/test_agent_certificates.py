@@ -178,3 +178,10 @@ def test_expired_certificates_fail_until_they_are_moved_away(tmp_path: Path, mon
                 run(params, check_mode)
         (tmp_path / name).unlink()
     assert run(params).changed and not run(params).changed
+
+
+def test_the_certificates_identify_the_signing_key(tmp_path: Path) -> None:
+    params = agent(tmp_path)
+    run(params)
+    own = openssl("x509", "-in", params["signing_certificate"], "-noout", "-ext", "subjectKeyIdentifier").split()[-1]
+    assert own in openssl("x509", "-in", params["encryption_certificate"], "-noout", "-ext", "authorityKeyIdentifier")

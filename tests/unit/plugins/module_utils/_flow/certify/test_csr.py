@@ -506,3 +506,44 @@ def test_whose_statement_counts(host: Host) -> None:
         with pytest.raises((_errors.OptionError, _errors.KeyUnreadable)):
             host.request(item)
     assert not (host.workshop.keys / "request.pem").exists()
+
+
+@pytest.mark.parametrize(
+    ("subject", "purpose", "derived"),
+    [
+        ("CN=WWW.EXAMPLE.COM", "serverAuth", ["DNS:WWW.EXAMPLE.COM"]),
+        ("CN=192.0.2.1", "serverAuth", ["IP:192.0.2.1"]),
+        ("CN=2001:DB8::1", "serverAuth", ["IP:2001:db8::1"]),
+        ("CN=www.example.com,emailAddress=a@example.com", "serverAuth", ["DNS:www.example.com"]),
+        ("CN=Anna,emailAddress=a@example.com", "clientAuth", ["email:a@example.com"]),
+        ("CN=192.0.2.1", "clientAuth", []),
+    ],
+)
+def test_names_that_are_derived(host: Host, subject: str, purpose: str, derived: list[str]) -> None:
+    item = {"key": host.key("ec-p256", "authentication"), "subject": subject, "extended_key_usage": [purpose]}
+    assert host.request(item).results[0]["subject_alt_name"] == derived
+    assert not host.request(item).changed
+
+
+def test_time_stamping_is_critical_and_alone(host: Host) -> None:
+    key = host.key("ec-p256", "signature")
+    host.request({"key": key, "extended_key_usage": ["timeStamping"]})
+    assert "Extended Key Usage: critical Time Stamping" in host.text()
+    with pytest.raises(_errors.OptionError):
+        host.request({"key": key, "extended_key_usage": ["timeStamping", "codeSigning"]})
+
+
+@pytest.mark.parametrize("algorithm", ["rsa-2048", "ec-p384", "ed25519", "ed448"])
+def test_a_challenge_password_is_in_the_file_and_nowhere_else(host: Host, algorithm: str) -> None:
+    item = {"key": host.key(algorithm, "authentication")}
+    host.request(item)
+    for password, kind in (("9F3A77C1D2", "PRINTABLESTRING"), ("s\u00e9same_1", "UTF8STRING")):
+        first, again = (host.request({**item, "challenge_password": password}) for dummy in range(2))
+        assert first.changed and not again.changed and "challengePassword" in host.text()
+        parsed = " ".join(host.workshop.run("openssl", "asn1parse", "-in", host.path()).decode().split())
+        assert f"{kind} :{password}" in parsed and os.stat(host.path()).st_mode & 0o777 == 0o600
+        assert first.results[0]["request"] is again.results[0]["request"] is None and password not in repr(first)
+    for wrong in ({"mode": "0644"}, {"challenge_password": ""}, {"challenge_password": "a\n"}):
+        with pytest.raises(_errors.OptionError):
+            host.request({**item, "challenge_password": "a", **wrong})
+    assert host.request(item).changed and "challengePassword" not in host.text()

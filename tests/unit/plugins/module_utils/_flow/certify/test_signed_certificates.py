@@ -243,3 +243,10 @@ def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
     token.card.call("revoked_certificates", **options, certificates=[issued], reason="keyCompromise")
     (crl,) = map(str, made.folder.glob("ca-records/*/crl.pem"))
     assert "certificate revoked" in verify(made.certificate, issued, "-crl_check", "-CRLfile", crl)
+
+
+def test_a_key_under_ansible_vault_is_named_as_such(tmp_path: Path) -> None:
+    made = authority(tmp_path / "vaulted")
+    made.key.write_text("$ANSIBLE_VAULT;1.1;AES256\n" + "36" * 40 + "\n")
+    with pytest.raises(KeyopsError, match="Ansible Vault"):
+        sign(made, authorities.request(tmp_path, "web", *SERVER))

@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The attribute challengePassword of a CSR (RFC 2985 section 5.4.1), with which SCEP authorizes an enrolment.
+
+It stands in the CSR in plain text. So such a CSR is a secret, too, and leaves its host only after ``remove``.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+
+_OID = der.oid("1.2.840.113549.1.9.7")
+_ATTRIBUTES, _UTF8_STRING, _PRINTABLE_STRING = 0xA0, 0x0C, 0x13
+_PRINTABLE = re.compile(rb"[A-Za-z0-9 '()+,./:=?-]+")
+
+
+def read_option(text: str | None) -> bytes | None:
+    """The password of the option; raises OptionError."""
+    if text is not None and not (0 < len(text) <= 255 and text.isprintable()):
+        raise OptionError("challenge_password: it must have 1 to 255 printable characters, without a line break")
+    return None if text is None else text.encode()
+
+
+def add(attributes: der.Element, password: bytes) -> der.Element:
+    """The attributes of a CSR with this one. It is a PrintableString where possible, as the RFC recommends."""
+    value = der.write(_PRINTABLE_STRING if _PRINTABLE.fullmatch(password) else _UTF8_STRING, password)
+    own = der.write(der.SEQUENCE, _OID, der.write(der.SET, value))
+    return der.read(der.write(_ATTRIBUTES, *sorted([own, *(other.whole for other in attributes.children())])))
+
+
+def is_in(data: bytes) -> bool:
+    """Whether DER names the attribute anywhere; it need not be well-formed."""
+    return _OID in data
+
+
+def find(request: bytes) -> bytes | None:
+    """The password in a CSR in DER, or None."""
+    fields = der.read_sequence(request)[0].children()
+    own = [attribute for field in fields[3:] for attribute in field.children() if attribute.body.startswith(_OID)]
+    return b"".join(value.body for value in own[0].children()[-1].children()) if own else None
+
+
+def remove(request: bytes) -> bytes:
+    """A CSR in DER with an empty password in the place of its own. It can be read, and its signature is invalid."""
+    if not is_in(request) or find(request) is None:
+        return request
+    info, *signature = der.read_sequence(request)
+    *fields, attributes = info.children()
+    others = [attribute.whole for attribute in attributes.children() if not attribute.body.startswith(_OID)]
+    fields.append(add(der.read(der.write(_ATTRIBUTES, *others)), b""))
+    emptied = der.write(der.SEQUENCE, *(field.whole for field in fields))
+    return der.write(der.SEQUENCE, emptied, *(part.whole for part in signature))
