@@ -38,6 +38,7 @@ class Verdict:
     digest: str
     problem: str | None
     warnings: tuple[str, ...] = ()
+    der: bytes = b""
 
 
 def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict:
@@ -60,7 +61,7 @@ def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
         return Verdict(seen["digest"], f"{path}: {error}{_explain_kept(certificate, row['next_key_id'])}")
-    return Verdict(seen["digest"], None, tuple(warnings))
+    return Verdict(seen["digest"], None, tuple(warnings), certificate.facts.der)
 
 
 def _explain_kept(certificate: issued.Issued, key_id: str) -> str:
