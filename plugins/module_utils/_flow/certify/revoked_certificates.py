@@ -51,7 +51,8 @@ def run(task: HostTask) -> FlowResult:
         rows[certificate] = make_row(
             certificate, "failed", "a CA cannot revoke itself; remove it from the trust stores"
         )
-    changed, extra, cause = False, {}, IssuerRefused.__name__
+    extra: dict = {}
+    changed, cause = False, IssuerRefused.__name__
     if leaves or not certificates:
         try:
             changed, new, extra = _revoke(task, authority, leaves)
