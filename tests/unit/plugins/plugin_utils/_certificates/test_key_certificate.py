@@ -26,7 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     PolicyRefused,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.requests_by_tokens import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
 
 KEYS = {
     "mail": ("key_transport", "rsa-2048", ["emailProtection"]),
@@ -349,3 +352,15 @@ def test_only_a_csr_that_was_wrong_replaces_its_certificate(case: Certified) -> 
     key = {"key": str(case.host.folder / "tsa.key"), "usage": "signature", "subject": "CN=tsa"}
     case.host.run("csr", keys=[{**key, "path": item["path"], "extended_key_usage": ["timeStamping"]}])
     assert case.run(item, check_mode=True)["changed"]
+
+
+def test_a_token_s_csr_of_an_earlier_release_lacks_the_derived_address(case: Certified) -> None:
+    """The token cannot sign another one."""
+    usage, subject = "keyUsage=critical,keyAgreement", "/emailAddress=a@example.com"
+    text = authorities.request(case.host.folder, "mail", usage, subject=subject)
+    (case.host.folder / "mail.csr").write_text(text)
+    item = case.item("mail", subject=subject, subject_alt_name=[], extended_key_usage=[], certificate_authority=False)
+    assert case.run(item, check_mode=True)["changed"]
+    kept = request_profiles.content_of(request_profiles.load(text.encode()))
+    key = TokenKey(key_file.facts_of((case.host.folder / "mail.key").read_bytes(), None), None, kept=(b"", kept))
+    assert key.content(item, "key_agreement") == kept

@@ -1,0 +1,139 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Steps 1 and 2 of key_certificate.py: what a host's CSR requests, and whether its present certificate may stay."""
+
+from __future__ import annotations
+
+import datetime
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FileMissing,
+    FormatError,
+    OptionError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+
+@dataclass(frozen=True)
+class Asked:
+    """A request, and the usage of its key."""
+
+    pem: str = field(repr=False)
+    content: request_profiles.Content
+    usage: str
+
+    @property
+    def digest(self) -> str:
+        """Of what it requests."""
+        # Certificates from earlier CSRs for timeStamping, where it was not critical, are unusable and get replaced.
+        facts = {**self.content.facts(), **({"critical": True} if self.content.is_for_time_stamps else {})}
+        return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
+
+    def identify_order(self, item: dict) -> str:
+        """The digest of what is requested from which issuer."""
+        return canonical.hash_bytes(f"{self.digest} {item['issuer_id'] or ''}".encode())
+
+
+def read_asked(item: dict, seen: dict, check_mode: bool) -> Asked | None:
+    """The host's CSR; raises OptionError if it differs from the item. None in check mode if there is none yet."""
+    if not seen["request"]:
+        if check_mode:
+            return None
+        raise FileMissing(f"path: there is no request at {item['path']}; make it with csr first")
+    try:
+        request = x509.load_pem_x509_csr(seen["request"].encode())
+        content = request_profiles.content_of(request)
+        der = request.public_bytes(serialization.Encoding.DER)
+        algorithm = identity.algorithm_of(certificate_parts.read(der, tolerant=False).public_key)
+    except (
+        FormatError,
+        ValueError,
+        UnsupportedAlgorithm,
+        x509.UnsupportedGeneralNameType,
+        x509.DuplicateExtension,
+    ) as error:
+        raise OptionError(f"path: the request at {item['path']} cannot be read; make it anew with csr") from error
+    usage = item["usage"] or usage_of(frozenset(content.key_usage))
+    if usage == CONFLICT:
+        raise OptionError("usage: is missing, and the request does not say one; say what the key is for")
+    if item["subject"] or item["subject_alt_name"]:
+        expected = request_profiles.read_wanted(item, usage, content.key_id, algorithm)
+        wanted = (expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)).facts()
+        differing = [name for name, value in content.facts().items() if value != wanted[name]]
+        if differing:
+            raise OptionError(
+                f"{differing[0]}: the request at {item['path']} says {content.facts()[differing[0]]!r}, and the task "
+                f"{wanted[differing[0]]!r}; make the request anew with csr"
+            )
+    return Asked(seen["request"], content, usage)
+
+
+def judge_kept(asked: Asked | None, seen: dict, item: dict) -> tuple[Issued | None, str]:
+    """The host's present certificate, and why it cannot stay."""
+    if not seen["certificate"]:
+        return None, "there is none yet"
+    try:
+        before = issued.read(seen["certificate"])
+        before.check_moment()
+    except CertificateRefused as error:
+        return None, f"the present one cannot stay: {error}"
+    if asked is None or before.facts.key_id != asked.content.key_id:
+        return before, "the present one belongs to another key"
+    # An issuer may have changed what was requested, so the two CSRs are compared, and not CSR and certificate.
+    if seen["asked"] and seen["asked"] != asked.digest:
+        return before, "the CSR has changed since the present one was issued"
+    # Releases up to 0a87812 left no note. They certified keys that they had generated, and went by the files' times.
+    if not (seen["asked"] or seen["foreign_key"]) and seen["newer"] and _list_differences(before, asked):
+        return before, "other names or purposes were asked for since the present one was issued"
+    if item["renew"]:
+        return before, "its renewal was asked for"
+    if before.ends_within(datetime.timedelta(days=item["renew_days"])):
+        return before, f"the present one ends at {before.shown['not_after']}"
+    return before, ""
+
+
+def _list_differences(present: Issued, asked: Asked) -> list[str]:
+    (subject, names), content = present.names, asked.content
+    purposes = set(content.purposes) - set(present.facts.extended_key_usage or content.purposes)
+    lacks = [*sorted(set(content.alternatives) - set(names)), *map(usages.name_extended_key_usage, sorted(purposes))]
+    surplus = sorted(set(names) - set(content.alternatives))
+    return [
+        *([f"has the subject {subject}"] if subject != content.subject.rfc4514_string() else []),
+        *([f"lacks {', '.join(lacks)}"] if lacks else []),
+        *([f"also has {', '.join(surplus)}, which its successor would lack"] if surplus else []),
+    ]
+
+
+def list_remarks(item: dict, seen: dict, asked: Asked, kept: Issued) -> Iterator[str]:
+    """How a certificate that stays differs from the inventory."""
+    if seen["foreign_key"] and (differences := _list_differences(kept, asked)):
+        yield (
+            f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
+            f"{describe.make_printable('; '.join(differences))}. Correct request, or replace it now: run the playbook "
+            f"rotate with -e keyops_rotate_key_ids={asked.content.key_id}"
+        )
+    if seen["issuer_id"] and item["issuer_id"] and seen["issuer_id"] != item["issuer_id"]:
+        yield (
+            f"{item['certificate']}: it is from the issuer {describe.make_printable(seen['issuer_id'])}, and the "
+            f"inventory names {item['issuer_id']}. The playbook rotate replaces it"
+        )
