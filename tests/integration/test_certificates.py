@@ -187,17 +187,24 @@ def test_a_refused_certificate_is_ordered_once(
     item["request"]["extended_key_usage"] = ["serverAuth"]
     first = {**variables(scene, host, {"tasks": str(tasks)}), "keyops_keys": [item]}
 
-    def fail_twice(playbook: str, play_vars: dict) -> None:
+    def fail_twice(playbook: str, *runs: dict) -> None:
         orders.write_text("")
-        for dummy in range(2):
+        for play_vars in runs:
             failed = Controller(scene.folder).start_playbook(host, playbook, play_vars)
             assert failed.process.wait(240) == 2 and "serial number" in failed.text(), failed.text()
         assert orders.read_text() == "\n"
 
-    fail_twice("provision", first)
+    other = {
+        **item,
+        "key": f"{host.folder}/other.key",
+        "request": {"path": f"{host.folder}/other.csr", "subject": "CN=b"},
+    }
+    other["issuer"] = {"authority": {"key": str(root.key), "certificate": str(root.certificate)}}
+    fail_twice("provision", first, {**first, "keyops_keys": [item, other]})
+    assert "OK" in verify(root.certificate, (host.folder / "other.pem").read_text())
     rotation = {"keyops_rotation_certify": str(tasks), "keyops_rotate_key_ids": [key_id(Path(item["key"]))]}
     item["certificate"] = str(host.folder / "tls.pem")
-    fail_twice("rotate", {**first, "keyops_issuer": {}, **rotation})
+    fail_twice("rotate", *[{**first, "keyops_issuer": {}, **rotation}] * 2)
 
 
 @pytest.fixture(name="cluster", scope="module")

@@ -23,7 +23,7 @@ import datetime
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -120,12 +120,12 @@ def read(pem: str, key_id: str | None = None) -> Issued:
         CertificateRefused: there is none, or one cannot be read.
     """
     try:
-        parsed = (replies.parse if key_id else certificate_reading.parse)(pem.encode(), "the issuer's answer")
+        parsed = (ca_replies.parse if key_id else certificate_reading.parse)(pem.encode(), "the issuer's answer")
         if any(part.kind != certificate_parts.CERTIFICATE for part in parsed):
             raise FormatError("there is a certificate request in it")
-        path = replies.build_path(parsed, key_id) if key_id else parsed
+        path = ca_replies.build_path(parsed, key_id) if key_id else parsed
         loaded = tuple(x509.load_der_x509_certificate(part.der) for part in path)
-        return Issued(path[0], describe.describe_certificate(path[0]), loaded, replies.name_unused(parsed, path))
+        return Issued(path[0], describe.describe_certificate(path[0]), loaded, ca_replies.name_unused(parsed, path))
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise CertificateRefused(f"it is no certificate that can be read: {error}") from error
 

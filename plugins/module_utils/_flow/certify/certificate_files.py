@@ -14,7 +14,7 @@ import hashlib
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import path_in_errors
@@ -43,7 +43,7 @@ class CertificateFile:
 
     def keep_path(self, key_id: str) -> CertificateFile:
         """With only the certificate of this key and its issuers, in that order."""
-        return replace(self, parts=replies.build_path(self.parts, key_id) or self.parts)
+        return replace(self, parts=ca_replies.build_path(self.parts, key_id) or self.parts)
 
     @property
     def text(self) -> str:
@@ -72,7 +72,7 @@ def read_reply(path: str) -> CertificateFile | None:
     if existing is None:
         return None
     try:
-        return CertificateFile(existing, replies.parse(existing.content, path))
+        return CertificateFile(existing, ca_replies.parse(existing.content, path))
     except FormatError as error:
         return CertificateFile(existing, (), str(error))
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
@@ -69,7 +69,7 @@ def describe_next(item: dict, key_id: str) -> dict[str, str]:
         **texts,
         "digest": found.digest,
         "problem": problem,
-        "unused": replies.name_unused(reply.parts, found.parts),
+        "unused": ca_replies.name_unused(reply.parts, found.parts),
     }
 
 

@@ -16,7 +16,7 @@ import pytest
 from authorities import Made, authority
 from story import openssl
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 
@@ -42,9 +42,9 @@ def _pems(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 
 def find_path(pems: dict[str, str], reply: bytes) -> str:
-    key_id = replies.parse(pems["leaf"].encode(), "leaf")[0].key_id
+    key_id = ca_replies.parse(pems["leaf"].encode(), "leaf")[0].key_id
     names = {ssl.PEM_cert_to_DER_cert(text): name for name, text in pems.items()}
-    return " ".join(names[part.der] for part in replies.build_path(replies.parse(reply, "reply"), key_id))
+    return " ".join(names[part.der] for part in ca_replies.build_path(ca_replies.parse(reply, "reply"), key_id))
 
 
 @pytest.mark.parametrize(
@@ -76,4 +76,4 @@ def test_every_encoding(pems: dict[str, str], tmp_path: Path) -> None:
         assert find_path(pems, reply) == "leaf sub"
     for broken in (b"", b"<html>", text[:300], openssl("crl2pkcs7", "-nocrl"), *(binary[:n] for n in range(0, 600, 7))):
         with pytest.raises(FormatError):
-            replies.parse(broken, "reply")
+            ca_replies.parse(broken, "reply")
