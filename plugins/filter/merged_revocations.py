@@ -40,17 +40,17 @@ _value:
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 
 
 def merged_revocations(attempts: list[dict]) -> list[dict]:
-    """See ``revocations.merge``.
+    """See ``revocation_outcomes.merge``.
 
     Raises:
         AnsibleFilterError: a certificate is not in PEM.
     """
     try:
-        return revocations.merge(attempts)
+        return revocation_outcomes.merge(attempts)
     except FormatError as error:
         raise AnsibleFilterError(str(error)) from error
 

@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocations import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.signatures import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 
@@ -56,12 +56,12 @@ def run(task: ControllerTask) -> dict:
             return Outcome("revoked")
         return Outcome("revoked", changed=True) if task.check_mode else _revoke(server, mount, certificate)
 
-    return revocations.revoke_each(task.params["certificates"], revoke)
+    return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
 def _is_own(certificate: Any, stored: Mapping, issuer_keys: Callable[[], list]) -> bool:
     if stored:
-        return revocations.read_leaf(str(stored.get("certificate"))) == certificate.public_bytes(Encoding.DER)
+        return revocation_outcomes.read_leaf(str(stored.get("certificate"))) == certificate.public_bytes(Encoding.DER)
     return any(is_signed_by(certificate, key) for key in issuer_keys())
 
 

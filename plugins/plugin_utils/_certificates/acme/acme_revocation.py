@@ -15,14 +15,14 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
     Account,
     encode,
     open_account,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocations import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
 
 try:
     from cryptography import x509
@@ -48,7 +48,7 @@ def run(task: ControllerTask) -> dict:
                 return Outcome("revoked", changed=True)
             return _revoke(account, certificate, task.params["reason"])
 
-        return revocations.revoke_each(task.params["certificates"], revoke)
+        return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
 def _may_be_own(account: Account, certificate: Any) -> bool:
