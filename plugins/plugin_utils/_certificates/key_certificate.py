@@ -10,13 +10,12 @@
    somebody else's differs from the CSR, or the issuer has changed, a warning says so.
 3. A new certificate is judged (issued.py, and the policy), and only then put in its place. If it is refused, the old
    state stays, the other keys get theirs, and with a vault an event says so.
+4. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
 """
 
 from __future__ import annotations
 
-import datetime
-import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -27,44 +26,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     OptionError,
     Refusal,
-    note_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import refused_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key_certificate import HANDED_OVER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, checked_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.present_certificates import (
+    Asked,
+    judge_kept,
+    list_remarks,
+    read_asked,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
-try:
-    from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
-except ImportError as error:
-    note_missing_library(error)
-
 _SEEN = {"request": str, "certificate": str, "digest": str, "issued": str, "newer": bool}
-_SEEN.update(asked=str, issuer_id=str, foreign_key=bool)
+_SEEN.update(asked=str, issuer_id=str, foreign_key=bool, refused=dict)
+_NOTE = {"path": str, **refused_replies.FIELDS}
 _FACTS = ("subject", "issuer", "serial", "not_before", "not_after", "key_usage", "extended_key_usage")
-
-
-@dataclass(frozen=True)
-class _Asked:
-    """A request, and the usage of its key."""
-
-    pem: str = field(repr=False)
-    content: request_profiles.Content
-    usage: str
-
-    @property
-    def digest(self) -> str:
-        """Of what it requests."""
-        return canonical.hash_bytes(json.dumps(self.content.facts(), sort_keys=True).encode())
 
 
 @dataclass(frozen=True)
@@ -78,17 +60,21 @@ class _Plan:
         problem: why there is no certificate to keep; empty when there is one.
         after: the one that takes its place, or None.
         refusal: why what was issued does not.
+        refused: what was issued, if it is refused and can be read.
+        note: the host's note of that refusal, or of an earlier one that still applies.
         warnings: for the user.
         replaced: where the host keeps ``before`` now, or None.
     """
 
     item: dict
     seen: dict = field(repr=False)
-    asked: _Asked | None
+    asked: Asked | None
     before: Issued | None
     problem: str
     after: Issued | None = None
     refusal: Refusal | None = None
+    refused: Issued | None = None
+    note: dict | None = None
     warnings: tuple[str, ...] = ()
     replaced: str | None = None
 
@@ -102,18 +88,17 @@ def run(task: ControllerTask) -> dict:
     """
     host_states.require_in_service(task.vault, task.host)
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
+    is_new = any(plan.refusal and not plan.note for plan in plans)
     bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
     if (
         task.vault is not None and not task.check_mode
     ):  # before it is installed: the vault must know all that are in use
         known = (key_notes.parse_certificate(task.host, plan.after.facts.der) for plan in plans if plan.after)
         key_notes.add_certificates(task.vault, filter(None, known))
-    refused = [(plan, plan.refusal) for plan in plans if plan.refusal]
     if not task.check_mode:
-        kept = _write(task, plans)
-        plans = [replace(plan, replaced=kept.get(plan.item["certificate"])) for plan in plans]
-    if refused:
-        _refuse(task, refused, [_make_row(plan) for plan in plans])
+        plans = _write(task, plans)
+    if refused := [(plan, plan.refusal) for plan in plans if plan.refusal]:
+        _refuse(task, refused, [_make_row(plan) for plan in plans], is_new)
     return {
         "changed": any(plan.problem for plan in plans),
         "results": [_make_row(plan) for plan in plans],
@@ -132,6 +117,7 @@ def _look(task: ControllerTask) -> list[dict]:
     with checked_form("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, _SEEN, "a row")
+            canonical.check_fields(row["refused"], _NOTE, "a refusal")
         if len(reply.results) != len(task.params["keys"]):
             raise FormatError("the rows are not those of the task")
     return list(reply.results)
@@ -139,11 +125,14 @@ def _look(task: ControllerTask) -> list[dict]:
 
 def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
     try:
-        asked = _read_asked(task, item, seen)
-        before, problem = _judge_kept(asked, seen, item)
-        remarks = _list_remarks(item, seen, asked, before) if asked and before and not problem else ()
+        asked = read_asked(item, seen, task.check_mode)
+        before, problem = judge_kept(asked, seen, item)
+        remarks = list_remarks(item, seen, asked, before) if asked and before and not problem else ()
         plan = _Plan(item, seen, asked, before, problem, warnings=tuple(remarks))
         answer = item["issued"] or ("" if task.check_mode else seen["issued"])
+        if problem and not answer and asked and seen["refused"]["order"] == asked.identify_order(item):  # 4
+            refusal = CertificateRefused(describe.make_printable(seen["refused"]["problem"]))
+            return replace(plan, refusal=refusal, note=seen["refused"])
         if not problem or not answer:
             if problem and not task.check_mode:
                 raise OptionError(
@@ -158,111 +147,19 @@ def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
     return _judge(task, plan, asked, answer)
 
 
-# --- 1 -----------------------------------------------------------------------------------------------------------
-
-
-def _read_asked(task: ControllerTask, item: dict, seen: dict) -> _Asked | None:
-    if not seen["request"]:
-        if task.check_mode:
-            return None
-        raise FileMissing(f"path: there is no request at {item['path']}; make it with csr first")
+def _judge(task: ControllerTask, plan: _Plan, asked: Asked, answer: str) -> _Plan:
+    place, after = plan.item["certificate"], None
     try:
-        request = x509.load_pem_x509_csr(seen["request"].encode())
-        content = request_profiles.content_of(request)
-        der = request.public_bytes(serialization.Encoding.DER)
-        algorithm = identity.algorithm_of(certificate_parts.read(der, tolerant=False).public_key)
-    except (
-        FormatError,
-        ValueError,
-        UnsupportedAlgorithm,
-        x509.UnsupportedGeneralNameType,
-        x509.DuplicateExtension,
-    ) as error:
-        raise OptionError(f"path: the request at {item['path']} cannot be read; make it anew with csr") from error
-    usage = item["usage"] or usage_of(frozenset(content.key_usage))
-    if usage == CONFLICT:
-        raise OptionError("usage: is missing, and the request does not say one; say what the key is for")
-    if item["subject"] or item["subject_alt_name"]:
-        wanted = request_profiles.read_wanted(item, usage, content.key_id, algorithm).facts()
-        differing = [name for name, value in content.facts().items() if value != wanted[name]]
-        if differing:
-            raise OptionError(
-                f"{differing[0]}: the request at {item['path']} says {content.facts()[differing[0]]!r}, and the task "
-                f"{wanted[differing[0]]!r}; make the request anew with csr"
-            )
-    return _Asked(seen["request"], content, usage)
-
-
-# --- 2 -----------------------------------------------------------------------------------------------------------
-
-
-def _judge_kept(asked: _Asked | None, seen: dict, item: dict) -> tuple[Issued | None, str]:
-    """The host's present certificate, and why it cannot stay."""
-    if not seen["certificate"]:
-        return None, "there is none yet"
-    try:
-        before = issued.read(seen["certificate"])
-        before.check_moment()
-    except CertificateRefused as error:
-        return None, f"the present one cannot stay: {error}"
-    if asked is None or before.facts.key_id != asked.content.key_id:
-        return before, "the present one belongs to another key"
-    # An issuer may have changed what was requested, so the two CSRs are compared, and not CSR and certificate.
-    if seen["asked"] and seen["asked"] != asked.digest:
-        return before, "the CSR has changed since the present one was issued"
-    # Releases up to 0a87812 left no note. They certified keys that they had generated, and went by the files' times.
-    if not (seen["asked"] or seen["foreign_key"]) and seen["newer"] and _list_differences(before, asked):
-        return before, "other names or purposes were asked for since the present one was issued"
-    if item["renew"]:
-        return before, "its renewal was asked for"
-    if before.ends_within(datetime.timedelta(days=item["renew_days"])):
-        return before, f"the present one ends at {before.shown['not_after']}"
-    return before, ""
-
-
-def _list_differences(present: Issued, asked: _Asked) -> list[str]:
-    (subject, names), content = present.names, asked.content
-    purposes = set(content.purposes) - set(present.facts.extended_key_usage or content.purposes)
-    lacks = [*sorted(set(content.alternatives) - set(names)), *map(usages.name_extended_key_usage, sorted(purposes))]
-    surplus = sorted(set(names) - set(content.alternatives))
-    return [
-        *([f"has the subject {subject}"] if subject != content.subject.rfc4514_string() else []),
-        *([f"lacks {', '.join(lacks)}"] if lacks else []),
-        *([f"also has {', '.join(surplus)}, which its successor would lack"] if surplus else []),
-    ]
-
-
-def _list_remarks(item: dict, seen: dict, asked: _Asked, kept: Issued) -> Iterator[str]:
-    """How a certificate that stays differs from the inventory."""
-    if seen["foreign_key"] and (differences := _list_differences(kept, asked)):
-        yield (
-            f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
-            f"{describe.make_printable('; '.join(differences))}. Correct request, or replace it now: run the playbook "
-            f"rotate with -e keyops_rotate_key_ids={asked.content.key_id}"
-        )
-    if seen["issuer_id"] and item["issuer_id"] and seen["issuer_id"] != item["issuer_id"]:
-        yield (
-            f"{item['certificate']}: it is from the issuer {describe.make_printable(seen['issuer_id'])}, and the "
-            f"inventory names {item['issuer_id']}. The playbook rotate replaces it"
-        )
-
-
-# --- 3 -----------------------------------------------------------------------------------------------------------
-
-
-def _judge(task: ControllerTask, plan: _Plan, asked: _Asked, answer: str) -> _Plan:
-    place = plan.item["certificate"]
-    try:
-        after = issued.read(answer)
-        terms = issued.Terms(asked.content, asked.usage, task.policy, plan.item["issued_by"])
+        after = issued.read(answer, asked.content.key_id)
+        terms = issued.Terms(asked.content, asked.usage, task.policy, plan.item["issued_by"], days=plan.item["days"])
         warnings = issued.validate(after, terms, place)
     except Refusal as error:
-        return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, refusal=error)
+        return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, refusal=error, refused=after)
     return _Plan(plan.item, plan.seen, asked, plan.before, plan.problem, after, warnings=tuple(warnings))
 
 
-def _write(task: ControllerTask, plans: Sequence[_Plan]) -> dict[str, str | None]:
-    """By path, where the host keeps the certificate that was replaced."""
+def _write(task: ControllerTask, plans: Sequence[_Plan]) -> list[_Plan]:
+    """The plans, with where the host keeps what was replaced or refused."""
     wanted = [
         {
             "path": plan.item["certificate"],
@@ -276,17 +173,42 @@ def _write(task: ControllerTask, plans: Sequence[_Plan]) -> dict[str, str | None
     # What was handed over in a file is used up, or refused for good.
     judged = [plan for plan in plans if plan.seen["issued"] and (plan.after or plan.refusal)]
     handed = [plan.item["certificate"] + HANDED_OVER for plan in judged]
-    rows = task.call("write", {"write": wanted, "remove": handed}).results if wanted or handed else []
+    refused = [
+        {
+            **{"path": plan.item["certificate"], "content": plan.refused.pem, "serial": plan.refused.shown["serial"]},
+            **{"order": plan.asked.identify_order(plan.item), "problem": str(plan.refusal)},
+        }
+        for plan in plans
+        if plan.refused and plan.asked
+    ]
+    if not (wanted or handed or refused):
+        return list(plans)
+    reply = task.call("write", {"write": wanted, "remove": handed, "refused": refused})
     with checked_form("its certificates"):
-        for row in rows:
+        for row in reply.results:
             canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
-    return {row["path"]: row["replaced"] or None for row in rows}
+        canonical.check_fields(reply.relay, {one["path"]: dict for one in refused}, "the refusals")
+        for note in reply.relay.values():
+            canonical.check_fields(note, _NOTE, "a refusal")
+    kept = {row["path"]: row["replaced"] or None for row in reply.results}
+    return [
+        replace(plan, replaced=kept.get(path), note=reply.relay.get(path, plan.note))
+        for plan in plans
+        for path in [plan.item["certificate"]]
+    ]
 
 
-def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict]) -> None:
+def _explain_note(note: dict | None) -> str:
+    if note is None:
+        return ""
+    serial, reply, path = (describe.make_printable(note[name]) for name in ("serial", "reply", "path"))
+    return f" (serial number {serial}, kept in {reply}; no other is ordered until you remove {path})"
+
+
+def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict], is_new: bool) -> None:
     """Raise the first refusal, with the others' messages."""
-    messages = [f"{plan.item['certificate']}: {refusal}" for plan, refusal in refused]
-    if task.vault is not None and not task.check_mode:
+    messages = [f"{plan.item['certificate']}: {refusal}{_explain_note(plan.note)}" for plan, refusal in refused]
+    if is_new and task.vault is not None and not task.check_mode:
         key_ids = [plan.asked.content.key_id if plan.asked else "" for plan, dummy in refused]
         keys = host_claims.list_event_keys(task.vault, task.host, list(zip(key_ids, messages)))
         task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
@@ -309,7 +231,7 @@ def _make_row(plan: _Plan) -> dict:
         "replaced": plan.replaced,
         "key_id": plan.asked.content.key_id if plan.asked else None,
         "usage": plan.asked.usage if plan.asked else plan.item["usage"],
-        "request": plan.asked.pem if plan.asked else None,
+        "request": plan.asked.pem if plan.asked and plan.asked.content.challenge_password is None else None,
         **(_describe(shown) if shown else dict.fromkeys(_FACTS)),
     }
 
