@@ -128,6 +128,10 @@ options:
             description: Whether it is critical.
             type: bool
             default: false
+  presume_requests:
+    description: In check mode, presume that a request which differs from its item would have been rewritten.
+    type: bool
+    default: false
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -259,6 +263,7 @@ ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.POLICY,
     **_options.STATE_DIR,
+    "presume_requests": {"type": "bool", "default": False},
     "keys": {
         "type": "list",
         "elements": "dict",

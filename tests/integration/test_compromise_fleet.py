@@ -99,3 +99,17 @@ def test_a_second_run_finishes_the_host_that_was_down(fleet, start, tmp_path):
         now = [fleet.await_served(host, NAME, root) for host in HOSTS]
         assert now[:2] == served[:2] and all("OK" in verify(each, root, read_crl()) for each in now)
         assert (tmp_path / "report").read_text().count(f":{KEY} (now key") == 3
+
+
+def test_an_unknown_service_keeps_no_other_from_being_reloaded(fleet, tmp_path):
+    with start_file_ca(tmp_path) as (variables, root, _read_crl):
+        fleet.shell("host1", "rm -rf /etc/nginx/tls /etc/nginx/sites-enabled/tls /var/lib/keyops")
+        fleet.write_inventory(
+            variables, {"host1": {"keyops_keys": [{**describe_key(NAME), "reload": ["ngnix", "nginx"]}]}}
+        )
+        fleet.play("keyops.lifecycle.provision", "-e", "keyops_hosts=host1", code=2)
+        fleet.enable_tls("host1")
+        first = fleet.await_served("host1", NAME, root)
+        fleet.shell("host1", f"rm {CERTIFICATE}")
+        assert "ngnix" in fleet.play("keyops.lifecycle.provision", "-e", "keyops_hosts=host1", code=2)
+        assert fleet.await_served("host1", NAME, root) != first

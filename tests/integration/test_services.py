@@ -23,6 +23,8 @@ from outside import key_id, look_at_vault
 from rotating import EFFECTS
 from story import openssl
 
+from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
+from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     KeyExists,
@@ -111,6 +113,42 @@ def test_another_tools_certificate_stays_with_a_warning(estate):
         assert "DNS:shop.example.com" in warning and read_files(item) == before
     item["request"]["subject_alt_name"] = ["DNS:www.example.com", "DNS:shop.example.com"]
     assert estate.provision(item)["warnings"] == []
+
+
+def test_a_mistyped_key_or_a_reversed_chain_replaces_no_certificate(estate):
+    item = estate.plant("www", *TLS)
+    leaf = read_files(item)[1]
+    for _known in (False, True):
+        with pytest.raises(KeyExists):
+            estate.provision({**item, "key": f"{estate.host.folder}/ww.key"})
+        estate.provision(item)
+    Path(item["certificate"]).write_bytes(estate.authority.certificate.read_bytes() + leaf)
+    with pytest.raises(OptionError):
+        estate.provision(item)
+    Path(item["certificate"]).write_bytes(leaf)
+    os.remove(item["key"])
+    assert estate.provision(item)["changed"], "the vault knows that this item's key had it"
+
+
+def test_check_mode_predicts_which_certificates_change(estate):
+    adopted, own = estate.plant("www", *TLS), estate.item("own")
+    estate.provision(own)
+    own["request"]["subject"] = "CN=another"
+    keys = by_issuer([adopted, own], estate.issuer)[0]["certificates"]
+    rows = estate.host.run("key_certificate", check_mode=True, keys=keys, presume_requests=True)["results"]
+    assert [row["changed"] for row in rows] == [False, True]
+
+
+def test_a_rotation_keeps_der_and_names_what_it_drops(estate):
+    item = estate.plant("www", *TLS, "subjectAltName=DNS:shop.example.com")
+    for name, command in (("key", "pkey"), ("certificate", "x509")):
+        Path(item[name]).write_bytes(openssl(command, "-in", item[name], "-outform", "DER"))
+    estate.provision(item)
+    estate.prepare(item, key_ids=[estate.plan(item)[0]["key_id"]])
+    (warning,) = estate.host.run("key_rotation", keys=key_options([item], "key_rotation"))["warnings"]
+    assert "DNS:shop.example.com" in warning and not any(b"-----" in content for content in read_files(item))
+    public = openssl("pkey", "-inform", "DER", "-in", item["key"], "-pubout")
+    assert public == openssl("x509", "-inform", "DER", "-in", item["certificate"], "-noout", "-pubkey")
 
 
 def test_our_certificate_follows_the_inventory_and_the_old_one_is_kept(estate):

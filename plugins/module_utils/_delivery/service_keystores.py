@@ -76,7 +76,7 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
         )
     key = key_file.load(contents.keys[0])
     certificates, others = _split(key, list(zip(contents.certificates, contents.certificate_attributes)))
-    if whole.is_key_rewritten or (others and any(scheme.text.startswith("rc") for scheme in whole.schemes)):
+    if whole.is_key_rewritten or (others and pkcs12.read(content, passphrase).closed):  # the library drops aliases
         raise KeyUnreadable("its RC2 or RC4 encryption hides its entries; rewrite it with keytool -importkeystore")
     alias = pkcs12_open.read_friendly_name(contents.key_attributes[0]) or "1"
     is_strong = any(scheme.iterations >= PROFILES["modern"].iterations for scheme in whole.schemes)

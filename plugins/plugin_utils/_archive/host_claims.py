@@ -47,3 +47,13 @@ def find_keys_of_host(vault: Vault, host: str, key_ids: Iterable[str], walked: W
         key_id: {revision.host for revision in known[key_id] if isinstance(revision, Record)} for key_id in wanted
     }
     return {key_id for key_id in wanted if host == registered.get(key_id) or host in archived[key_id]}
+
+
+def was_at(vault: Vault, host: str, key_id: str, key: str) -> bool:
+    """Whether the vault knows a key as one that was at this reference, or was generated as a successor there."""
+    revisions = records.read_valid(vault, [key_id])[key_id]
+    known = [signing_register.find_place(vault, key_id), *(each.place for each in revisions if each.host == host)]
+    in_rotation_dir = "_".join(key.split("/")[-2:])
+    return any(
+        key in (place, place.replace(".next", "")) or place.endswith(f"/{in_rotation_dir}.next") for place in known
+    )

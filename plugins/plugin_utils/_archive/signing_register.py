@@ -81,6 +81,12 @@ def hosts_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     }
 
 
+def find_place(vault: Vault, key_id: str) -> str:
+    """Where a key was when it was registered; empty if no entry holds its own proof."""
+    entries = _read_entries(vault, [key_id])
+    return str(canonical.loads(entries[key_id])["place"]) if entries and _is_proven(key_id, entries[key_id]) else ""
+
+
 def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:
     return {path.split("/")[1]: content for path, content in vault.read(map(paths.signing_key, key_ids)).items()}
 

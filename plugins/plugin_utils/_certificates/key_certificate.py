@@ -15,7 +15,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -23,10 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FileMissing,
     FormatError,
+    KeyExists,
     KeyopsError,
     OptionError,
     Refusal,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import refused_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key_certificate import HANDED_OVER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -44,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.pre
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
 _SEEN = {"request": str, "certificate": str, "digest": str, "issued": str, "newer": bool}
-_SEEN.update(asked=str, issuer_id=str, foreign_key=bool, refused=dict)
+_SEEN.update(asked=str, issuer_id=str, key_id=str, foreign_key=bool, refused=dict)
 _NOTE = {"path": str, **refused_replies.FIELDS}
 _FACTS = ("subject", "issuer", "serial", "not_before", "not_after", "key_usage", "extended_key_usage")
 
@@ -90,9 +92,7 @@ def run(task: ControllerTask) -> dict:
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
     is_new = any(plan.refusal and not plan.note for plan in plans)
     bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
-    if (
-        task.vault is not None and not task.check_mode
-    ):  # before it is installed: the vault must know all that are in use
+    if task.vault is not None and not task.check_mode:  # first: the vault must know all that are in use
         known = (key_notes.parse_certificate(task.host, plan.after.facts.der) for plan in plans if plan.after)
         key_notes.add_certificates(task.vault, filter(None, known))
     if not task.check_mode:
@@ -125,9 +125,11 @@ def _look(task: ControllerTask) -> list[dict]:
 
 def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
     try:
-        asked = read_asked(item, seen, task.check_mode)
+        asked = read_asked(item, seen, task.check_mode, task.params["presume_requests"])
         before, problem = judge_kept(asked, seen, item)
-        remarks = list_remarks(item, seen, asked, before) if asked and before and not problem else ()
+        remarks: Iterable[str] = list_remarks(item, seen, asked, before) if asked and before and not problem else ()
+        if asked and before and before.facts.key_id != asked.content.key_id and not seen["asked"]:
+            remarks = _check_displaced(task, item, before)
         plan = _Plan(item, seen, asked, before, problem, warnings=tuple(remarks))
         answer = item["issued"] or ("" if task.check_mode else seen["issued"])
         if problem and not answer and asked and seen["refused"]["order"] == asked.identify_order(item):  # 4
@@ -145,6 +147,19 @@ def _plan(task: ControllerTask, item: dict, seen: dict) -> _Plan:
     except KeyopsError as error:
         raise type(error)(f"{item['certificate']}: {error}") from error
     return _judge(task, plan, asked, answer)
+
+
+def _check_displaced(task: ControllerTask, item: dict, other: Issued) -> list[str]:
+    """Somebody else's valid certificate of another key is replaced only if that key was this item's.
+
+    Otherwise the path of the key or of the certificate is probably mistyped. Without a vault, nobody can tell.
+    """
+    what = f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
+    if task.vault is None or not item["key"] or key_bundles.is_wanted(item):
+        return [f"{item['certificate']}: it replaces {what}; that one is kept in the state directory"]
+    if not host_claims.was_at(task.vault, task.host, other.facts.key_id, item["key"]):
+        raise KeyExists(f"it is {what}, so it stays. Correct key or certificate, or remove the file to get a new one")
+    return []
 
 
 def _judge(task: ControllerTask, plan: _Plan, asked: Asked, answer: str) -> _Plan:

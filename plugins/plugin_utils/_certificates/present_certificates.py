@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
@@ -54,8 +55,12 @@ class Asked:
         return canonical.hash_bytes(f"{self.digest} {item['issuer_id'] or ''}".encode())
 
 
-def read_asked(item: dict, seen: dict, check_mode: bool) -> Asked | None:
-    """The host's CSR; raises OptionError if it differs from the item. None in check mode if there is none yet."""
+def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Asked | None:
+    """The host's CSR; None in check mode if there is none yet.
+
+    Raises:
+        OptionError: it differs from the item, and the task does not presume that it would have been rewritten.
+    """
     if not seen["request"]:
         if check_mode:
             return None
@@ -80,6 +85,8 @@ def read_asked(item: dict, seen: dict, check_mode: bool) -> Asked | None:
         expected = request_profiles.read_wanted(item, usage, content.key_id, algorithm)
         wanted = (expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)).facts()
         differing = [name for name, value in content.facts().items() if value != wanted[name]]
+        if differing and check_mode and presumes:
+            return Asked(seen["request"], expected, usage)
         if differing:
             raise OptionError(
                 f"{differing[0]}: the request at {item['path']} says {content.facts()[differing[0]]!r}, and the task "
@@ -94,11 +101,14 @@ def judge_kept(asked: Asked | None, seen: dict, item: dict) -> tuple[Issued | No
         return None, "there is none yet"
     try:
         before = issued.read(seen["certificate"])
+        _require_first(before, asked.content.key_id if asked else seen["key_id"])
         before.check_moment()
     except CertificateRefused as error:
         return None, f"the present one cannot stay: {error}"
-    if asked is None or before.facts.key_id != asked.content.key_id:
+    if before.facts.key_id != (asked.content.key_id if asked else seen["key_id"]):
         return before, "the present one belongs to another key"
+    if asked is None:  # check mode, before the key's first CSR
+        return before, ""
     # An issuer may have changed what was requested, so the two CSRs are compared, and not CSR and certificate.
     if seen["asked"] and seen["asked"] != asked.digest:
         return before, "the CSR has changed since the present one was issued"
@@ -110,6 +120,16 @@ def judge_kept(asked: Asked | None, seen: dict, item: dict) -> tuple[Issued | No
     if before.ends_within(datetime.timedelta(days=item["renew_days"])):
         return before, f"the present one ends at {before.shown['not_after']}"
     return before, ""
+
+
+def _require_first(present: Issued, key_id: str) -> None:
+    """A chain in the wrong order would look like another key's certificate, and be replaced."""
+    key_ids = [key_id_of_certificate(each.public_bytes(serialization.Encoding.DER)) for each in present.loaded]
+    if key_id in key_ids[1:] and key_ids[0] != key_id:
+        raise OptionError(
+            f"the key's certificate is number {key_ids.index(key_id) + 1} in this file, which is not changed; move it "
+            "to the beginning, followed by its chain"
+        )
 
 
 def _list_differences(present: Issued, asked: Asked) -> list[str]:

@@ -11,6 +11,7 @@
 - name: See which certificates are missing
   keyops.lifecycle.key_certificate:
     keys: "{{ __keyops_issuers | map(attribute='certificates') | flatten(levels=1) }}"
+    presume_requests: "{{ ansible_check_mode }}"
     vault: "{{ keyops_vault | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   check_mode: true

@@ -21,6 +21,9 @@ __keyops_renewed_keys: >-
 __keyops_left_undone: >-
   {{ [keyops_rotation.lost | default('', true)] | select | list
      + keyops_rotation.results | default([]) | selectattr('state', 'eq', 'shared') | map(attribute='problem') | list
+     + ([] if ansible_check_mode else keyops_rotation.results | default([])) | selectattr('state', 'eq', 'switched')
+       | selectattr('reasons') | map(attribute='key')
+       | product(['is due again, since this run only finished an earlier rotation. Run it once more']) | map('join', ' ') | list
      + __keyops_renewed_paths | difference(__keyops_renewed_keys | map(attribute='key'))
        | product(['must be renewed, but has no request and issuer. Give them, or replace its certificate yourself']) | map('join', ' ') | list }}
 # By the path of a key and of its successor, the certificate that an ACME order replaces. The role certify reads it.

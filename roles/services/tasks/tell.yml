@@ -16,12 +16,12 @@
       loop: "{{ (__keyops_pending | map(attribute='reload') | flatten + __keyops_restarted) | unique }}"
       loop_control:
         loop_var: __keyops_service
-
+  always:  # one unknown name must not keep the others on their old keys
     - name: Have them load their keys
       ansible.builtin.service:
         name: "{{ __keyops_service }}"
         state: "{{ 'restarted' if __keyops_service in __keyops_restarted else 'reloaded' }}"
-      loop: "{{ __keyops_running.results | rejectattr('changed') | map(attribute='__keyops_service') }}"
+      loop: "{{ __keyops_running.results | reject('failed') | reject('changed') | map(attribute='__keyops_service') }}"
       loop_control:
         loop_var: __keyops_service
 

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -83,6 +84,7 @@ def _look_at(item: dict, state_dir: str) -> dict:
     row: dict = {name: file.text if file else "" for name, file in texts.items()}
     has_both = bool(row["request"] and row["certificate"])
     note = installed_certificates.read_note(state_dir, found)
+    facts = _read_key_facts(item) if row["certificate"] and not (note and has_both) else None
     return {
         **row,
         "digest": found.digest if found else "",
@@ -90,19 +92,19 @@ def _look_at(item: dict, state_dir: str) -> dict:
         "asked": note.asked if note else "",
         "issuer_id": note.issuer_id if note else "",
         "refused": refused_replies.read_note(state_dir, item["certificate"]),
-        "foreign_key": has_both and note is None and _is_foreign_key(item),
+        "key_id": facts.key_id if facts else "",
+        "foreign_key": note is None and facts is not None and facts.bound_usage is None,
     }
 
 
-def _is_foreign_key(item: dict) -> bool:
-    """Whether another program generated the key file. False where the task does not let us see that."""
+def _read_key_facts(item: dict) -> KeyFacts | None:
+    """None where the task does not let us see the key."""
     if not item["key"] or not os.path.isabs(item["key"]):
-        return False
+        return None
     try:
-        facts = read_facts(item["key"], item["passphrase"])
+        return read_facts(item["key"], item["passphrase"])
     except (KeyUnreadable, FileError):  # csr reports these; this module also works without access to the key
-        return False
-    return facts is not None and facts.bound_usage is None
+        return None
 
 
 def _read_certificate(item: dict) -> CertificateFile | None:
@@ -168,7 +170,8 @@ def _make_file(
 ) -> _files.NewFile:
     path, ders = item["certificate"], [certificate.der for certificate in certificates]
     if not key_bundles.is_wanted(item):
-        content = b"".join(pem.write("CERTIFICATE", der) for der in ders)
+        is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
+        content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
         protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
         return _files.NewFile(path, content, **protection, inherits=True)
     with path_in_errors(path):

@@ -200,6 +200,8 @@ def _compare_with_certificate(wish: Wish, existing: ExistingKey) -> str | None:
     """Why the certificate does not confirm the declared usage of another program's key; None if it does."""
     if not wish.certificate:
         return "if it has a certificate, give its path as certificate"
+    if not os.path.exists(wish.certificate):
+        return f"its certificate {wish.certificate} does not exist: correct certificate"
     # Not at the top: keys that were generated here carry their usage.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages

@@ -81,7 +81,9 @@ def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
 
 def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
     if chosen is None:
-        raise UnknownUsageRefused("no certificate file of root or the key's owner was found; set certificate and usage")
+        raise UnknownUsageRefused(
+            "no file of root or the key's owner begins with its certificate; set certificate and usage"
+        )
     return min(_read(chosen.leaf, evidence), default="authentication"), f"the certificate has {_show(chosen.leaf)}"
 
 

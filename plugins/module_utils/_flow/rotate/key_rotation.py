@@ -10,7 +10,7 @@
   successor's must be there, valid, and of its key; a nonsigning successor must have the archive that the controller
   has confirmed and this host's receipt names. In this order:
 
-  0. Where key and certificate share a file, the successor is rewritten as such a file.
+  0. Where key and certificate share a file, or the key is DER, the successor is rewritten as such a file.
   1. The successor gets mode, owner, group and extended attributes; so do its certificate and its request from the old
      ones. It is noted that the old key is replaced, and remembered that the
      rotation has begun.
@@ -59,7 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate impo
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files as names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 
 
@@ -134,7 +134,7 @@ def _run_on_files(task: HostTask, items: list[dict], state_dir: str) -> FlowResu
     if task.step == "switch":
         for key in keys:
             _check_may_switch(key, state_dir, task.relay["confirmed"])
-        return FlowResult(True, [_switch(key, state_dir) for key in keys])
+        return FlowResult(True, [_switch(key, state_dir, warnings) for key in keys], warnings=warnings)
     if task.step == "announced":
         for key in keys:
             _require_whole(key)
@@ -211,15 +211,18 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
             )
 
 
-def _switch(key: _Key, state_dir: str) -> dict:
+def _switch(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     begun, successor_of_successor = key.begun, key.switched and key.next is not None
     if not key.switched:
         if key.now is None or key.next is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
         begun = names.Begun(key.path, key.next.key_id, key.now.key_id)
         rotation_certificates.convert_next(key.item, begun.key_id)
-        if key_bundles.is_wanted(key.item):
-            rotation_certificates.bundle_next(key.item, key.now.key_id)  # 0
+        warnings += rotation_certificates.warn_of_dropped_names(key.item)
+        if key_bundles.is_wanted(key.item):  # 0
+            rotation_certificates.bundle_next(key.item, key.now.key_id)
+        else:
+            _keep_encoding(key)
         _protect(key)  # 1
         rotation_notes.add(state_dir, key.path, key.now.key_id, {old[-16:] for old, dummy in names.list_olds(key.item)})
         names.write_begun(state_dir, begun)
@@ -229,6 +232,13 @@ def _switch(key: _Key, state_dir: str) -> dict:
     if not successor_of_successor:
         names.move_public(key.item)
     return _make_row_of_switch(key, "switched", True, begun)
+
+
+def _keep_encoding(key: _Key) -> None:
+    """A service that reads DER gets DER."""
+    old, new = (_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
+    if old and new and not pem.looks_like_pem(old.content) and pem.looks_like_pem(new.content):
+        _files.replace_all([_files.NewFile(key.next_path, pem.read_private_key_block(new.content).content)], [new])
 
 
 def _choose_attributes(key: _Key) -> tuple[_files.ExistingFile, int, str | None, str | None]:

@@ -15,7 +15,7 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import (
     certificate_files,
@@ -74,15 +74,17 @@ def describe_next(item: dict, key_id: str) -> dict[str, str]:
 
 
 def convert_next(item: dict, key_id: str) -> None:
-    """Rewrite the successor's certificate and its chain as PEM. DER is kept if the certificate in use is DER, too."""
+    """Rewrite the successor's certificate as PEM with its chain, or as DER if the one in use is DER."""
     reply = certificate_files.read_reply(locate_next(item)) if item["certificate"] else None
     if reply is None:
         return
     found = reply.keep_path(key_id)
-    if _is_plain(found) or (_is_der(found) and _is_der(certificate_files.read(item["certificate"]))):
+    wants_der = _is_der(certificate_files.read(item["certificate"]))
+    if _is_der(found) if wants_der else _is_plain(found):
         return
+    content = found.parts[0].der if wants_der else found.text.encode()
     protection = _files.choose_next_protection(found.file, None, None, None)
-    _files.replace(_files.NewFile(locate_next(item), found.text.encode(), **protection))
+    _files.replace(_files.NewFile(locate_next(item), content, **protection))
 
 
 def describe_current(item: dict, key_id: str | None, state_dir: str) -> dict[str, str | None]:
@@ -117,6 +119,27 @@ def bundle_next(item: dict, old_key_id: str) -> None:
         kept = names.old_of(names.aside(item, "certificate"), old_key_id)
         _files.replace(_files.NewFile(kept, old.text.encode(), 0o644))
     _files.replace_all([_files.NewFile(path, content)], [key])
+
+
+def warn_of_dropped_names(item: dict) -> list[str]:
+    """A warning if the successor's certificate lacks a subject alternative name of the one in use."""
+    old = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
+    new = certificate_files.read(locate_next(item)) if old else None
+    if not (old and old.certificates and new and new.certificates):
+        return []
+    # Not at the top: most runs switch nothing.
+    from cryptography import x509
+
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import alternatives_of
+
+    try:
+        before, after = (
+            set(alternatives_of(x509.load_der_x509_certificate(each.certificates[0].der))) for each in (old, new)
+        )
+    except (ValueError, FormatError, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        return [f"{item['certificate']}: its names cannot be compared with those of its successor"]
+    dropped = describe.make_printable(", ".join(sorted(before - after)))
+    return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"] if dropped else []
 
 
 def has_challenge_password(path: str) -> bool:
