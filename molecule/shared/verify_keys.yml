@@ -62,7 +62,7 @@
       - state_files.files | selectattr('isdir') | map(attribute='mode') | unique == ['0700']
       - state_files.files | selectattr('isreg') | map(attribute='mode') | unique == ['0600']
       # No one-time key stays behind. Which keys were replaced is noted.
-      - state_files.files | selectattr('isreg') | rejectattr('path', 'search', '/(receipts/[0-9a-f]{64}|replaced/[0-9a-f]{32})[.]json$') | length == 0
+      - state_files.files | selectattr('isreg') | rejectattr('path', 'search', '/(receipts/[0-9a-f]{64}|(replaced|served)/[0-9a-f]{32})[.]json$') | length == 0
     fail_msg: "{{ {'ids': key_ids, 'recorded': recorded, 'receipts': receipts, 'files': state_files.files | map(attribute='path')} | to_nice_yaml }}"
     quiet: true
   vars:

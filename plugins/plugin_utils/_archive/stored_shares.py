@@ -144,12 +144,11 @@ def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> 
     # Not at the top: see above.
     from cryptography import x509
 
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import signatures
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, public_keys
 
     read = x509.load_der_x509_certificate(certificate)
     own = public_keys.load_of_certificate(signing_certificate)
-    if read.issuer == read.subject and not signatures.is_signed_by(read, own):
+    if read.issuer == read.subject and not certificate_signature.is_signed_by(read, own):
         raise OptionError(
             f"{where}: this agent's signing key did not sign it, so it is another agent's, or older than that key. "
             "Give the agent's own; if it is that, the agent moves post-quantum.pem away and enrols again"

@@ -32,10 +32,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content, alternatives_of
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.signatures import is_signed_by
 
 try:
     from cryptography import x509

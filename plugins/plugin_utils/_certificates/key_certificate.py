@@ -92,8 +92,9 @@ def run(task: ControllerTask) -> dict:
     plans = [_plan(task, item, seen) for item, seen in zip(task.params["keys"], _look(task))]
     is_new = any(plan.refusal and not plan.note for plan in plans)
     bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
-    if task.vault is not None and not task.check_mode:  # first: the vault must know all that are in use
-        known = (key_notes.parse_certificate(task.host, plan.after.facts.der) for plan in plans if plan.after)
+    if task.vault is not None and not task.check_mode:  # first: the vault must know all that were issued
+        replies = filter(None, (plan.after or plan.refused for plan in plans))
+        known = (key_notes.parse_certificate(task.host, reply.facts.der) for reply in replies)
         key_notes.add_certificates(task.vault, filter(None, known))
     if not task.check_mode:
         plans = _write(task, plans)

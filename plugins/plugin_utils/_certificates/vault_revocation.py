@@ -22,10 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
     note_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.signatures import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 
 try:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -44,16 +45,19 @@ def find_escalating(tasks: list[dict], directory: Path, local: bool) -> Iterator
         if not action:
             yield from find_escalating(task["block"] + task.get("rescue", []) + task.get("always", []), directory, here)
         elif here and action.endswith(("_tasks", "_role")):
-            file = locate_included(task[action], directory)
-            yield from find_escalating(load(file), file.parent, here)
+            for file in locate_included(task[action], directory):
+                yield from find_escalating(load(file), file.parent, here)
         elif here and runs_module(action):
             yield task["name"]
 
 
-def locate_included(options: Any, directory: Path) -> Path:
+def locate_included(options: Any, directory: Path) -> list[Path]:
+    """A name with a template stands for every file that it can become."""
     if isinstance(options, str):
-        return directory / options
-    return CHECKOUT / "roles" / options["name"].split(".")[-1] / "tasks" / options.get("tasks_from", "main.yml")
+        files = sorted(directory.glob(re.sub("{{.*}}", "*", options)))
+        assert files, options
+        return files
+    return [CHECKOUT / "roles" / options["name"].split(".")[-1] / "tasks" / options.get("tasks_from", "main.yml")]
 
 
 @pytest.mark.parametrize("path", sorted(CHECKOUT.glob("playbooks/*.yml")), ids=lambda path: path.stem)
