@@ -207,6 +207,9 @@ def test_a_replaced_key_that_comes_back_is_reported(fleet):
             len(estate.host.run("private_key", keys=[{"key": each["key"], "usage": each["usage"]}])["warnings"])
             == count
         )
+    fleet.play("audit", {"web1": [item], "web2": [copy]}, keyops_audit_dir=str(fleet.directory / "audit"))
+    findings = json.loads((fleet.directory / "audit/audit.json").read_text())["findings"]
+    assert [finding["place"] for finding in findings if finding["id"] == "KL044"] == [item["key"]]
 
 
 def test_a_shared_keys_certificate_is_revoked_with_its_last_host(fleet):
