@@ -195,7 +195,7 @@ newest: setup ## Run all tests with what the package indexes have today (for a w
 	@$(MAKE) lint test
 
 .PHONY: bench
-bench: setup ## Measure against a loop of one-key modules over the same SSH hosts (root)
+bench: setup agent ## Measure against a loop of one-key modules over the same SSH hosts (root)
 	@tests/tools/venv $(build)/venv-bench bench
 	$(step) "benchmark"
 	@$(run) tests/benchmark/run
