@@ -5,7 +5,7 @@
 # Ban stolen keys, replace every copy, revoke their certificates, and report (docs/compromise.md):
 #   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
 # Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is for good: run it with --check first.
-# Also: keyops_rebuilt, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
+# Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
 - name: Ban the keys
   hosts: localhost
   connection: local
@@ -28,16 +28,16 @@
     - name: Fail when no host is meant
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
-    - name: Choose the path of the report
-      ansible.builtin.set_fact:
-        __keyops_report: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromise_report | default(__keyops_name) | expanduser] | path_join }}"
-      vars:
-        __keyops_name: "compromise-{{ (keyops_reason | string | hash('sha256'))[:8] }}.txt"
-
     - name: Ban
       ansible.builtin.import_tasks: tasks/compromise_step.yml
       vars:
         __keyops_step: ban
+
+    - name: Choose the path of the report
+      ansible.builtin.set_fact:
+        __keyops_report: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromise_report | default(__keyops_name) | expanduser] | path_join }}"
+      vars:
+        __keyops_name: "compromise-{{ ([keyops_reason, __keyops_compromise.key_ids] | to_json | hash('sha256'))[:8] }}.txt"
 
     - name: Revoke before the keys are replaced
       ansible.builtin.include_tasks: tasks/revoke.yml

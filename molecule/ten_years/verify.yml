@@ -42,8 +42,10 @@
         signing_key_pin: *pin
       vars:
         card: "{{ lookup('ansible.builtin.env', 'TEN_YEARS_CARD') if inventory_hostname == 'dora' else '' }}"
+        # The error explains only one of the keys, and one was made after Ben had left.
+        cause: "{{ 'is missing|does not name an agent' if inventory_hostname == 'ben' else 'is missing' }}"
       register: tried
-      failed_when: tried.error_class | default('') != 'AgentUnknown' or 'is missing' not in tried.msg
+      failed_when: tried.error_class | default('') != 'AgentUnknown' or tried.msg is not search(cause)
 
 - name: Approve as agents who never saw that host
   hosts: localhost

@@ -13,6 +13,7 @@
          if keyops_compromised_certificate is defined else omit }}
     host: "{{ keyops_compromised_host | default(omit) }}"
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"
+    spared: "{{ keyops_spared_keys | default(omit) }}"
     revoke_first: "{{ keyops_revoke_first | default(omit) }}"
     fleet: "{{ __keyops_fleet }}"
     found: >-
@@ -22,5 +23,9 @@
     revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step != 'ban' else [] }}"
     dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"
   vars:
-    __keyops_fleet: "{{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost')) }}"
+    # A host with keys counts as not searched when keyops_hosts leaves it out.
+    __keyops_fleet: >-
+      {{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost'))
+         | union(groups.all | reject('eq', 'localhost') | map('extract', hostvars) | select('contains', 'keyops_keys')
+                 | map(attribute='inventory_hostname')) }}
   register: __keyops_compromise

@@ -30,7 +30,8 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 attributes:
   check_mode:
-    description: ACME cannot tell whether a certificate is revoked, so each one that would be submitted is a change.
+    description: Can run in check mode.
+    details: ACME cannot tell whether a certificate is revoked, so each one that would be submitted is a change.
     support: partial
 seealso:
   - module: keyops.lifecycle.vault_revocation

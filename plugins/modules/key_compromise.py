@@ -34,6 +34,11 @@ options:
     description: O(host) was rebuilt, and is in service again.
     type: bool
     default: false
+  spared:
+    description: Keys that O(host) has only claimed, and did not have. Each claimed key must be here or in O(key_ids).
+    type: list
+    elements: str
+    default: []
   fleet:
     description: The hosts on which copies may be.
     type: list
@@ -117,6 +122,7 @@ ARGUMENT_SPEC = {
     "certificate": {"type": "path"},
     "host": {"type": "str"},
     "rebuilt": {"type": "bool", "default": False},
+    "spared": {"type": "list", "elements": "str", "default": []},
     "fleet": {"type": "list", "elements": "str", "default": []},
     "found": {"type": "dict"},
     "revoke_first": {"type": "bool", "default": False},

@@ -46,7 +46,7 @@ def first(world: Planted) -> str:
 def test_exactly_what_was_planted(world: Planted, first: str) -> None:
     assert world.list_findings() == sorted(world.expected)
     # Tokens are in test_audit_tokens.py: these hosts have none. No host lies here, has lost a key, or asks for one.
-    # Agents prove nothing.
+    # Agents prove nothing. Banned and returned keys are in test_compromise.py.
     assert {kind.id for kind in finding_kinds.KINDS} - {kind for kind, *dummy in world.expected} == {
         "KL025",
         "KL030",
@@ -62,6 +62,8 @@ def test_exactly_what_was_planted(world: Planted, first: str) -> None:
         "KL040",
         "KL041",
         "KL042",
+        "KL043",
+        "KL044",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

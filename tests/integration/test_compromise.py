@@ -161,6 +161,10 @@ def test_a_hosts_word_bans_no_key_of_another(fleet):
     fleet.share(item)
     result = fleet.compromise(host="web2")
     assert not fleet.list_bans() and not result["to_revoke"] and f"  {read_id(item)}" in result["lines"]
+    assert read_id(item) in result["left"][0]
+    with pytest.raises(OptionError, match=read_id(item)):
+        fleet.compromise(host="web2", rebuilt=True)
+    assert not fleet.compromise(host="web2", rebuilt=True, spared=[read_id(item)])["left"] and not fleet.list_bans()
 
 
 def test_a_compromised_host_is_out_until_it_is_rebuilt(fleet, monkeypatch):
@@ -210,6 +214,21 @@ def test_a_replaced_key_that_comes_back_is_reported(fleet):
     fleet.play("audit", {"web1": [item], "web2": [copy]}, keyops_audit_dir=str(fleet.directory / "audit"))
     findings = json.loads((fleet.directory / "audit/audit.json").read_text())["findings"]
     assert [finding["place"] for finding in findings if finding["id"] == "KL044"] == [item["key"]]
+
+
+def test_a_stolen_key_is_replaced_again_after_a_restore(fleet):
+    web1 = fleet.hosts["web1"]
+    item = web1.item("www")
+    web1.provision(item)
+    keys, stolen = {"web1": [item], "web2": [fleet.share(item)]}, read_id(item)
+    backup = {path: path.read_bytes() for path in web1.host.folder.glob("www.*")}
+    web1.rotate(item)
+    for path, content in backup.items():
+        path.write_bytes(content)
+    done = fleet.play("compromise", keys, keyops_compromised_keys=[stolen], keyops_hosts="web1")
+    assert done.returncode == 2 and read_id(item) != stolen, done.stdout[-3000:] + done.stderr
+    left = (fleet.directory / "report").read_text().partition("Left to do:\n")[2]
+    assert left == "  Make web2 reachable, and run this again without leaving it out.\n"
 
 
 def test_a_shared_keys_certificate_is_revoked_with_its_last_host(fleet):

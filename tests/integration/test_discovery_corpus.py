@@ -35,6 +35,7 @@ NOT_NAMED = (
     "ec-inconsistent-curve2",  # two different curves in one key
     "wrong-pem-delimiter-rsa",  # a label that says something else
     "enc-rsa-3des",  # PBES2 with triple DES is not opened
+    "pkcs12+no-password",  # found, but not opened
 )
 #: Certificates that openssl reads and the search tells as broken: the public key has a negative modulus.
 NOT_READ = ("badasn1time.pem",)

@@ -46,7 +46,8 @@ class Opened:
 
 def openssl_reads(folder: Path, passphrase: str) -> dict[str, Opened]:
     """By the name of each file in a folder without folders in it; one process for all."""
-    command = ["openssl", "storeutl", "-r", "-passin", f"pass:{passphrase}", folder]
+    providers = ["-provider", "default", "-provider", "legacy"]
+    command = ["openssl", "storeutl", *providers, "-r", "-passin", f"pass:{passphrase}", folder]
     output = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=600).stdout
     files: dict[str, Opened] = {}
     for part in re.split(rb"^[0-9]+: Name: ", output, flags=re.M)[1:]:

@@ -109,6 +109,12 @@ def _mounted(image: Path) -> Iterator[Path]:
     finally:
         if os.path.ismount(folder):
             _unmount(folder)
+            # A fleet host that started meanwhile has a copy of the mount, which keeps ntfs-3g running.
+            # On SIGTERM it closes the volume as it does after the last unmount.
+            try:
+                process.wait(timeout=5)
+            except subprocess.TimeoutExpired:
+                process.terminate()
             process.wait(timeout=600)
         process.kill()
         process.communicate()

@@ -39,7 +39,7 @@ def _approve(task: ControllerTask) -> dict:
         key_ids = stored_requests.read_key_ids(envelope, request_id)
     with task.log.refusals_recorded("approve", key_ids):
         head = event_log.read_head(task.vault)
-        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=task.params["agent"])
+        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=task.params["agent"], envelope=envelope)
         relay = {
             "envelope": canonical.encode(envelope),
             "head": {"number": head.number, "digest": head.digest},

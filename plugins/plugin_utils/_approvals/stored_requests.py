@@ -47,15 +47,17 @@ def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
         return list(RecoveryRequest.read_unverified(envelope).key_ids)
 
 
-def require_standing(vault: Vault, envelope: bytes | None) -> None:
-    """Raise a refusal for a request that is void, or that a banned key has signed. Others verify it."""
+def require_standing(vault: Vault, envelope: bytes | None, state: host_states.HostState | None = None) -> None:
+    """Raise a refusal for a request that is void, or that a banned key has signed. Others verify it.
+
+    ``state`` is that of its host, if the caller has already required it to be in service.
+    """
     try:
         request = RecoveryRequest.read_unverified(envelope or b"")
         signer = key_id_of_certificate(request.requester_certificate)
     except FormatError:
         return
-    host_states.require_in_service(vault, request.host)
-    if host_states.read(vault, request.host).voids(request.created):
+    if (state or host_states.require_in_service(vault, request.host)).voids(request.created):
         raise HostRefused(f"the request is void: {show(request.host)} made it before it was rebuilt. Make a new one")
     bans.refuse(vault, {"the requester's key": signer})
 

@@ -47,13 +47,17 @@ class VaultContents:
         return describe_problems(self.revisions.values())
 
 
-def read(vault: Vault, request_id: str, key_ids: list[str], for_agent: str | None) -> VaultContents:
+def read(
+    vault: Vault, request_id: str, key_ids: list[str], for_agent: str | None, envelope: bytes | None = None
+) -> VaultContents:
     """What a machine needs to know of these keys and this request.
 
     Args:
         for_agent: name of the agent whose shares are fetched; None: sealed keys are fetched instead.
+        envelope: the request, if the caller has read it already.
     """
-    stored_requests.require_standing(vault, vault.read([paths.request(request_id)]).get(paths.request(request_id)))
+    path = paths.request(request_id)
+    stored_requests.require_standing(vault, envelope or vault.read([path]).get(path))
     walked = records.walk(vault, key_ids)
     frozen = freezes.find_frozen(vault, key_ids, walked)
     # Of a key whose freezes are lifted for some revisions, the others stay shut.

@@ -99,7 +99,7 @@ def run(task: ControllerTask) -> dict:
     if not task.check_mode:
         plans = _write(task, plans)
     if refused := [(plan, plan.refusal) for plan in plans if plan.refusal]:
-        _refuse(task, refused, [_make_row(plan) for plan in plans], is_new)
+        _refuse(task, refused, plans, is_new)
     return {
         "changed": any(plan.problem for plan in plans),
         "results": [_make_row(plan) for plan in plans],
@@ -221,7 +221,9 @@ def _explain_note(note: dict | None) -> str:
     return f" (serial number {serial}, kept in {reply}; no other is ordered until you remove {path})"
 
 
-def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows: list[dict], is_new: bool) -> None:
+def _refuse(
+    task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], plans: Sequence[_Plan], is_new: bool
+) -> None:
     """Raise the first refusal, with the others' messages."""
     messages = [f"{plan.item['certificate']}: {refusal}{_explain_note(plan.note)}" for plan, refusal in refused]
     if is_new and task.vault is not None and not task.check_mode:
@@ -233,7 +235,8 @@ def _refuse(task: ControllerTask, refused: Sequence[tuple[_Plan, Refusal]], rows
         "issuer's rules corrected"
     )
     failure = {"failed": True, "msg": message, "error_class": type(refused[0][1]).__name__}
-    raise HostFailed({**failure, "changed": any(row["changed"] for row in rows), "results": rows})
+    rows, warnings = [_make_row(plan) for plan in plans], [text for plan in plans for text in plan.warnings]
+    raise HostFailed({**failure, "changed": any(row["changed"] for row in rows), "results": rows, "warnings": warnings})
 
 
 def _make_row(plan: _Plan) -> dict:

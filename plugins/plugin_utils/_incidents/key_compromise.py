@@ -39,6 +39,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_not
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
+_DECIDE = "Add {} to keyops_compromised_keys if the host had the key, or else to keyops_spared_keys."
+
 
 def run(task: ControllerTask) -> dict:
     """The result of key_compromise."""
@@ -50,7 +52,7 @@ def run(task: ControllerTask) -> dict:
         task = replace(task, vault=PredictedVault(task.vault, {}))
     survey, given = read_survey(task.vault, params["recovery_groups"]), _read_certificate(params["certificate"])
     named = {*(check_id(key_id, "key_ids") for key_id in params["key_ids"]), *(each.key_id for each in given)}
-    of_host, changed = _isolate_host(task, survey) if params["host"] else (set(), False)  # 1, 2
+    of_host, changed = _isolate_host(task, survey, named) if params["host"] else (set(), False)  # 1, 2
     fleet = host_keys.list_in_service(task.vault, params["fleet"])
     searches = (
         {} if params["found"] is None else {host: host_keys.read_search(params["found"].get(host)) for host in fleet}
@@ -103,7 +105,7 @@ def _log(task: ControllerTask, keys: Collection[tuple[str, str]], detail: str) -
         task.log.write("compromise", "alarm", keys, detail)
 
 
-def _isolate_host(task: ControllerTask, survey: Survey) -> tuple[set[str], bool]:
+def _isolate_host(task: ControllerTask, survey: Survey, named: set[str]) -> tuple[set[str], bool]:
     """The host's keys, and whether its state has changed."""
     host, reason, vault = task.params["host"], task.params["reason"], task.vault
     before, keys = host_states.read(vault, host), bans.list_of_host(vault, host)
@@ -111,7 +113,8 @@ def _isolate_host(task: ControllerTask, survey: Survey) -> tuple[set[str], bool]
         raise OptionError(f"rebuilt: {host} was not reported as compromised; run this without it first")
     if before.state == host_states.REBUILT:
         if task.params["rebuilt"]:
-            return keys, False  # its new keys are not part of this
+            # Its new keys are not part of this.
+            return keys | bans.find(vault, host_keys.list_proven(vault, survey, host)), False
         if before.reason == reason:
             raise OptionError(
                 f"host: {host} was rebuilt since. Add rebuilt to go on; for a new incident, give another reason"
@@ -121,13 +124,25 @@ def _isolate_host(task: ControllerTask, survey: Survey) -> tuple[set[str], bool]
     state = (
         host_states.REBUILT if task.params["rebuilt"] else before.state if before.is_out else host_states.COMPROMISED
     )
-    if state == host_states.REBUILT:  # a run that was killed may not have banned them
-        _ban(task, keys, keys)
+    if state == host_states.REBUILT:
+        if undecided := _list_undecided(task, keys | named):
+            raise OptionError(f"rebuilt: {_DECIDE.format(', '.join(undecided))}")
+        _ban(task, keys, keys)  # a run that was killed may not have banned them
     if state != before.state:
         _log(task, [], f"host {host} is {state}: {reason}")
         host_states.add(vault, host, state, before.reason if state == host_states.REBUILT else reason)
     host_keys.release_places(vault, host)
     return keys, state != before.state
+
+
+def _list_undecided(task: ControllerTask, key_ids: set[str]) -> list[str]:
+    """Keys with certificates on the compromised host that it has not proven, and that the operator has not judged."""
+    host = task.params["host"]
+    if not host or host_states.read(task.vault, host).state == host_states.REBUILT:
+        return []
+    claimed = {each.key_id for each in key_notes.read_certificates(task.vault, (), host)}
+    claimed -= {*key_ids, *task.params["spared"]}
+    return sorted(claimed - bans.find(task.vault, claimed))
 
 
 def _find_unknown(
@@ -178,7 +193,8 @@ def _list_left(
     ]
     steps = (
         (sorted(unknown), "Correct the key ID {}, which neither the vault nor a host has, or give its certificate."),
-        (unreached, "Make {} reachable, and run this again."),
+        (_list_undecided(task, key_ids), _DECIDE),
+        (unreached, "Make {} reachable, and run this again without leaving it out."),
         (
             compromise_report.list_copies(searches, key_ids, True),
             "Solve what kept {} from being rotated, and run this again.",
@@ -206,22 +222,19 @@ def _write_report(
     left: list[str],
 ) -> list[str]:
     host, check_mode = task.params["host"], task.check_mode
-    claimed = (
-        {each.key_id for each in key_notes.read_certificates(task.vault, (), host)}
-        if host and not task.params["rebuilt"]
-        else set()
-    )
     in_use = compromise_report.list_copies(searches, key_ids, True)
-    replaced = key_notes.read_replacements(task.vault, key_ids)
+    notes = key_notes.read_replacements(task.vault, key_ids)
+    replaced = [f"{note['host']}:{note['key']} (key {note['key_id'][:16]})" for note in notes]
     lines = compromise_report.write_lines(
         [
             ("Reason", [task.params["reason"]]),
             ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
             (
-                f"Not banned: {host} said that it had them, but another host proved them. Name them if it did",
-                sorted(claimed - key_ids),
+                f"NOT banned: {host} used them, but the vault does not have them as its own",
+                _list_undecided(task, key_ids),
             ),
-            ("Replaced", [f"{note['host']}:{note['key']} (now key {note['successor'][:16]})" for note in replaced]),
+            ("Void", [f"the recovery requests that {host} has made so far"] if host else []),
+            ("Replaced", [place for place in replaced if place not in in_use]),
             ("Would be replaced" if check_mode else "NOT replaced", in_use),
             ("Failures", [f"{name}: {search.failure}" for name, search in searches.items() if search.failure]),
             ("Other copies", compromise_report.list_copies(searches, key_ids, False)),

@@ -78,7 +78,7 @@ def run(task: ControllerTask) -> dict:
     if not key_ids:
         raise OptionError("keys: there is nothing to ask for; the vault has no archive of what was named")
     with task.log.refusals_recorded("request", key_ids):
-        host_states.require_in_service(task.vault, task.host)
+        state = host_states.require_in_service(task.vault, task.host)
         known = known or _read(task.vault, key_ids, records.walk(task.vault, key_ids))
         records.require_known(
             task.vault, {key_id: known.revisions[key_id] for key_id in key_ids if key_id not in known.frozen}, "keys"
@@ -90,7 +90,10 @@ def run(task: ControllerTask) -> dict:
     warnings += known_heads.list_warnings(task.vault)
     problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, "warnings": [*(reply.raw.get("warnings") or []), *without_layer, *warnings, *problems]}
-    return result if task.check_mode or not reply.relay else _write(task, key_ids, reply.relay["envelope"], result)
+    if task.check_mode or not reply.relay:
+        return result
+    stored_requests.require_standing(task.vault, canonical.decode(reply.relay["envelope"]), state)
+    return _write(task, key_ids, reply.relay["envelope"], result)
 
 
 def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
@@ -152,7 +155,6 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
 
 def _write(task: ControllerTask, key_ids: list[str], envelope: str, result: dict) -> dict:
     path = paths.request(result["request_id"])
-    stored_requests.require_standing(task.vault, canonical.decode(envelope))
     # Checked on every run: a kill may have come between the host's half and this one.
     if not task.vault.exists([path]):
         # The event comes first: a kill in between leaves one event too many, never a request without its event.

@@ -71,11 +71,12 @@ def add(vault: Vault, host: str, state: str, reason: str) -> None:
     numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
 
 
-def require_in_service(vault: Vault | None, host: str) -> None:
-    """Raise HostRefused for a host that is compromised or retired."""
+def require_in_service(vault: Vault | None, host: str) -> HostState:
+    """The host's state; raises HostRefused if it is compromised or retired."""
     found = read(vault, host) if vault else HostState()
     if found.is_out:
         raise HostRefused(
             f"{show(host)} is {found.state} since {found.created[:10]} ({show(found.reason)}). "
             + _REMEDIES[found.state].format(show(host))
         )
+    return found

@@ -20,7 +20,7 @@
     - name: Have them load their keys
       ansible.builtin.service:
         name: "{{ __keyops_service }}"
-        state: "{{ 'restarted' if __keyops_service in __keyops_restarted else 'reloaded' }}"
+        state: "{{ 'restarted' if __keyops_restarted | select('eq', __keyops_service) | list else 'reloaded' }}"
       loop: "{{ __keyops_running.results | reject('failed') | reject('changed') | map(attribute='__keyops_service') }}"
       loop_control:
         loop_var: __keyops_service

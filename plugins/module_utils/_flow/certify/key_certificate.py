@@ -79,9 +79,8 @@ def _check_paths(items: Sequence[dict]) -> None:
 
 def _look_at(item: dict, state_dir: str) -> dict:
     request, found = _read(item["path"], certificate_parts.REQUEST), _read_certificate(item)
-    issued = None if item["issued"] else _read_reply(item["certificate"] + HANDED_OVER)
-    texts = {"request": request, "certificate": found, "issued": issued}
-    row: dict = {name: file.text if file else "" for name, file in texts.items()}
+    row: dict = {name: file.text if file else "" for name, file in (("request", request), ("certificate", found))}
+    row["issued"] = "" if item["issued"] else _read_handed_over(item["certificate"] + HANDED_OVER)
     has_both = bool(row["request"] and row["certificate"])
     note = installed_certificates.read_note(state_dir, found)
     facts = _read_key_facts(item) if row["certificate"] and not (note and has_both) else None
@@ -133,6 +132,15 @@ def _read(path: str, kind: str) -> CertificateFile | None:
 
 def _read_reply(path: str) -> CertificateFile | None:
     return _check_kind(certificate_files.read_reply(path), path, certificate_parts.CERTIFICATE)
+
+
+def _read_handed_over(path: str) -> str:
+    """Its certificates. An error page becomes a text that the controller refuses, so that only this key fails."""
+    reply = certificate_files.read_reply(path)
+    if reply and reply.problem and reply.file.content.strip() and not pem.names_private_key(reply.file.content):
+        return "unreadable"
+    reply = _check_kind(reply, path, certificate_parts.CERTIFICATE)
+    return reply.text if reply else ""
 
 
 def _check_kind(found: CertificateFile | None, path: str, kind: str) -> CertificateFile | None:

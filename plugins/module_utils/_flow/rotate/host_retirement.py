@@ -13,8 +13,10 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
-_DIRECTORIES = "certificate_requests certificates data exports locks probes receipts replaced requests rotations served"
-_OWN = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?")
+_DIRECTORIES = (
+    "certificate_requests certificates data exports locks probes receipts refused replaced requests rotations served"
+)
+_OWN = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
 _REQUESTER = ("requester.key", "requester.pem")
 
 

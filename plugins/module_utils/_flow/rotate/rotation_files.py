@@ -20,6 +20,7 @@ import datetime
 import hashlib
 import os
 import re
+import stat
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
@@ -169,7 +170,9 @@ def _open_both(path: str, name: str) -> Iterator[tuple[int, int]]:
 
 
 def keep(path: str, name: str) -> None:
-    """Give the file a second name, durably; a file that has the name already must be the same one.
+    """Give the file a second name, durably. A file that has the name already must be the same one, or a copy of it.
+
+    A copy is there when a restore of files has brought back what an earlier rotation had replaced.
 
     Raises:
         FileError: another file has the name.
@@ -179,8 +182,14 @@ def keep(path: str, name: str) -> None:
         try:
             os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
         except FileExistsError as error:
-            if not os.path.samestat(_read_status(first, source), _read_status(second, target)):
+            both = _read_status(first, source), _read_status(second, target)
+            if os.path.samestat(*both):
+                return
+            is_regular = all(stat.S_ISREG(status.st_mode) for status in both)
+            if not is_regular or _files.read_file(path) != _files.read_file(name):
                 raise FileError(f"{name}: another file has this name, which is for {path}; move it away") from error
+            os.unlink(second, dir_fd=target)
+            os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
 
 
 def keep_public(item: Mapping, old_key_id: str) -> None:

@@ -269,6 +269,14 @@ def test_a_file_that_is_handed_over_is_used_up(case: Certified) -> None:
     assert not handed.exists() and case.read_pem("mail")
 
 
+def test_an_error_page_fails_only_its_own_key(case: Certified) -> None:
+    handed = case.host.folder / "mail.pem.issued"
+    handed.write_text("<html>pending</html>")
+    with pytest.raises(CertificateRefused, match=r"mail\.pem: it is no certificate"):
+        case.run(case.item("mail"), case.item("tls", issued=case.issue("tls")))
+    assert not handed.exists() and case.read_pem("tls")
+
+
 def test_what_is_no_certificate_is_neither_touched_nor_told(case: Certified) -> None:
     """Whatever the paths name, a private key does not leave the host."""
     key = case.host.folder / "tls.key"
