@@ -98,7 +98,7 @@ def test_a_second_run_finishes_the_host_that_was_down(fleet, start, tmp_path):
         fleet.play(*command)
         now = [fleet.await_served(host, NAME, root) for host in HOSTS]
         assert now[:2] == served[:2] and all("OK" in verify(each, root, read_crl()) for each in now)
-        assert (tmp_path / "report").read_text().count(f":{KEY} (now key") == 3
+        assert (tmp_path / "report").read_text().count(f":{KEY} (key ") == 3
 
 
 def test_an_unknown_service_keeps_no_other_from_being_reloaded(fleet, tmp_path):
