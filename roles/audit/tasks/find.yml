@@ -21,4 +21,4 @@
            | batch(1) | map('items2dict', 0, 1) | list }}
   register: __keyops_searched
   ignore_unreachable: true
-  failed_when: false
+  failed_when: false  # the callers report a failed search for its host, and go on with the others
