@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Write the keys that hosts already have as keyops_keys, for review (docs/moving-in.md):
+# Write the keys that hosts already have as keyops_keys, for review (docs/how-to/move-in.md):
 #   ansible-playbook -i inventory keyops.lifecycle.adopt --become
 - name: Check that there is a host to search
   hosts: localhost

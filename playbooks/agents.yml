@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Bring the archive in line with the inventory's recovery groups, and exchange letters with the agents (docs/agents.md):
+# Bring the archive in line with the inventory's recovery groups, and exchange letters with the agents (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.agents
 # Repeat it whenever replies have arrived. It fails while somebody is awaited. No host is contacted.
 - name: Converge the recovery agents

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Approve a decision about archived keys, on the agent's own machine (docs/retention.md):
+# Approve a decision about archived keys, on the agent's own machine (docs/reference/retention.md):
 #   ansible-playbook keyops.lifecycle.approve_decision -e @anna-approve.yml -e keyops_decision_id=...
 - name: Approve a decision
   hosts: localhost

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Ban stolen keys, replace every copy, revoke their certificates, and report (docs/compromise.md):
+# Ban stolen keys, replace every copy, revoke their certificates, and report (docs/how-to/stolen-key.md):
 #   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
 # Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is for good: run it with --check first.
 # Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.

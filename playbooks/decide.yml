@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Ask the agents of archived keys to destroy them, or to lift a hold; carry out what they have decided (docs/retention.md):
+# Ask the agents of archived keys to destroy them, or to lift a hold; carry out what they have decided (docs/reference/retention.md):
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_key_owner=... -e 'keyops_reason="..."'
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_decision_id=...
 - name: Ask for a decision, or carry it out
@@ -109,7 +109,7 @@
           held: have the holds released (keyops_purpose=lift_hold), and ask for a new decision
           archived anew: ask for a new decision
           expired: ask for a new decision
-          not protected: if nobody is awaited, run protect and ask for a new decision, or rotate these keys (docs/agents.md)
+          not protected: if nobody is awaited, run protect and ask for a new decision, or rotate these keys (docs/reference/agents.md)
       when:
         - __keyops_destruction is not skipped
         - __keyops_left | length > 0

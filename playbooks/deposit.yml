@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Write a deposit for an escrow agency, or keep its receipt (docs/escrow.md):
+# Write a deposit for an escrow agency, or keep its receipt (docs/reference/escrow.md):
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_group=notary -e keyops_deposit_file=... -e keyops_deposit_key=...
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_receipt=... -e keyops_deposit_receipt_certificate=...
 - name: Deposit keys with an escrow agency
@@ -73,7 +73,7 @@
         msg: >-
           Today's escrow agents cannot decrypt {{ __keyops_unusable | length }} key(s) of this deposit, such as
           {{ __keyops_unusable[0].host }}:{{ __keyops_unusable[0].key }}. Complete the handover in their group if it is still open
-          (docs/agents.md), then write a new deposit and store its receipt.
+          (docs/reference/agents.md), then write a new deposit and store its receipt.
       vars:
         __keyops_unusable: >-
           {{ (__keyops_received if keyops_deposit_receipt is defined else __keyops_written).results | selectattr('state', 'eq', 'unusable') }}

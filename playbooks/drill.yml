@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Practise a recovery with a test key and the real agents (docs/agents.md):
+# Practise a recovery with a test key and the real agents (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.drill -e keyops_host=mail1
 # The first run generates a key on the host, archives it, removes it, and asks for it. When the agents have approved
 # (keyops.lifecycle.approve), the same command puts it back, says how long that took, and removes it. No other key is touched.

@@ -5,7 +5,7 @@
 ---
 # Hand the shares of a leaving agent to its successor, on the leaving agent's own machine:
 #   ansible-playbook keyops.lifecycle.hand_over -e @anna-approve.yml -e keyops_successor_file=berta.yml
-# berta.yml is the agent.yml that enrol has written for the successor (docs/agents.md).
+# berta.yml is the agent.yml that enrol has written for the successor (docs/reference/agents.md).
 - name: Hand an agent's shares to its successor
   hosts: localhost
   connection: local

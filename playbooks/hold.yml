@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Keep archived keys from being destroyed (docs/retention.md):
+# Keep archived keys from being destroyed (docs/reference/retention.md):
 #   ansible-playbook -i inventory keyops.lifecycle.hold -e keyops_key_owner=alice@example.com -e 'keyops_reason="lawsuit 12 O 345/26"'
 - name: Hold archived keys
   hosts: localhost

@@ -41,7 +41,7 @@
           {{ __keyops_protection.results | map(attribute='added') | sum }} share(s) have got their layer. {{ __keyops_protection.unprotected }} of
           {{ __keyops_protection.key_count }} key(s) are not protected yet{{ __keyops_next if __keyops_protection.unprotected else '.' }}
       vars:
-        __keyops_next: ": their shares without the layer are still there. Have the agents decide to destroy these (docs/agents.md)."
+        __keyops_next: ": their shares without the layer are still there. Have the agents decide to destroy these (docs/reference/agents.md)."
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Generate keys, archive the nonsigning ones, request certificates and have them issued (docs/certificates.md):
+# Generate keys, archive the nonsigning ones, request certificates and have them issued (docs/reference/certificates.md):
 #   ansible-playbook -i inventory keyops.lifecycle.provision
 - name: See that there is something to do
   hosts: localhost

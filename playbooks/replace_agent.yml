@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Replace an agent who is lost, on the machine of each agent who helps (docs/agents.md):
+# Replace an agent who is lost, on the machine of each agent who helps (docs/reference/agents.md):
 #   ansible-playbook keyops.lifecycle.replace_agent -e @carl-approve.yml -e keyops_lost_agent=anna -e keyops_recipient=dora
 #     -e keyops_successor_file=berta.yml
 # The agents choose the recipient, who runs it last.

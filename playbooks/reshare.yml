@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Give a recovery group other agents or another threshold, on the machine of each old agent who helps (docs/agents.md):
+# Give a recovery group other agents or another threshold, on the machine of each old agent who helps (docs/reference/agents.md):
 #   ansible-playbook keyops.lifecycle.reshare -e @carl-approve.yml -e keyops_group=office -e keyops_new_threshold=2
 #     -e keyops_new_agents=agents -e keyops_recipient=dora -e keyops_prover=gert
 # The agents choose the recipient, who runs it last, and the prover, who is one of the new agents.

@@ -40,7 +40,7 @@
         fail_on_problems: true
       register: __keyops_log
 
-    - name: Keep the head with the job, where a job controller has artifacts (docs/awx.md)
+    - name: Keep the head with the job, where a job controller has artifacts (docs/reference/awx.md)
       ansible.builtin.set_stats:
         data:
           keyops_log_head: "{{ __keyops_log.head }}"

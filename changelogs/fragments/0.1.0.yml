@@ -32,14 +32,14 @@ breaking_changes:
     their end.
   - >-
     vault - an OpenBao engine with ``delete_version_after`` is refused (``ArchiveExpires``). The playbook ``vault`` sets it to ``0s`` for
-    new objects; docs/vault.md has the command that keeps the old ones.
+    new objects; docs/reference/vault.md has the command that keeps the old ones.
   - >-
     private_key, and the roles provision, archive and rotate - an archived key that is missing from its place fails the task (``KeyLost``)
     after the other keys are done, and no new key is made. ``lost: replace`` makes one.
   - >-
     private_key, csr, key_export - without ``mode``, a file that exists keeps its mode. A new file gets the same mode as at a03f6f0.
   - >-
-    key_archive - more certificates beside a key are read, so a key that a03f6f0 archived can be refused. docs/usage.md lists every refusal
+    key_archive - more certificates beside a key are read, so a key that a03f6f0 archived can be refused. docs/reference/usage.md lists every refusal
     with its reason. A folder of ``search`` that does not exist is an error, and so is a file whose private half is another key's.
   - >-
     All modules - an option that a03f6f0 misread in silence is an error that names it: a boolean as a number, a number as a list, a blank

@@ -37,7 +37,7 @@ options:
         the remedy.
       - A dictionary, or the name of a built-in profile, V(default), V(nist-sp800-57), V(cnsa-2.0) or V(cabf-smime).
       - In a dictionary, C(extends) names a profile, and C(usages) and C(all_usages) override single rules of it.
-      - It is read on the controller, and no host gets it. The format is in the collection's C(docs/policy.md).
+      - It is read on the controller, and no host gets it. The format is in the collection's C(policy.md).
       - Without it, nothing is compared with a policy.
     type: raw
 """

@@ -151,7 +151,7 @@ def check_new(word: str, usage: str) -> None:
 
 
 def check_usage(usage: str, word: str) -> None:
-    """Raise AlgorithmError unless an existing key of this type can have the usage (docs/usage.md)."""
+    """Raise AlgorithmError unless an existing key of this type can have the usage (docs/reference/usage.md)."""
     usages = usages_of(word)
     if usage not in usages:
         can = f"it can have {', '.join(usages)}" if usages else "it can have none of the five usages"

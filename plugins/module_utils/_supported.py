@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The versions that the collection was tested with; docs/supported.md has them for people, and a test compares the two.
+"""The versions that the collection was tested with; supported.md has them for people, and a test compares the two.
 
 Another version is no error: it is remarked, in the same words each time, so that Ansible shows them once.
 """
@@ -34,7 +34,7 @@ def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
         return ""
     return (
         f"{name} {version} on {side} is outside of what keyops.lifecycle was tested with ({bounds[0]} to {bounds[1]}); "
-        "it goes on. See docs/supported.md"
+        "it goes on. See docs/reference/supported.md"
     )
 
 

@@ -60,7 +60,7 @@ not_recoverable:
   returned: success
   type: int
 status:
-  description: The summary of the whole vault, in the format C(keyops-status/1) of C(docs/status.md).
+  description: The summary of the whole vault, in the format C(keyops-status/1) of C(docs/reference/status.md).
   returned: success
   type: dict
 results:

@@ -233,7 +233,7 @@ audit:
       returned: success
       contains:
         id:
-          description: Stable ID of the kind. C(docs/audit.md) lists them.
+          description: Stable ID of the kind. C(docs/reference/audit.md) lists them.
           type: str
           returned: success
           sample: KL003

@@ -52,7 +52,7 @@ options:
           - V(windows) is the form that Windows 10 and Server 2019 write and import, the same algorithms with fewer
             iterations.
           - V(legacy) is triple DES with SHA-1, for programs that take nothing else.
-          - The collection's C(docs/delivery.md) says which program opens which.
+          - The collection's C(docs/reference/delivery.md) says which program opens which.
         type: str
         choices: [modern, windows, legacy]
         default: modern
@@ -67,7 +67,7 @@ options:
         description:
           - The provider in which Windows is to store the keys of a PKCS#12 file, such as
             V(Microsoft Software Key Storage Provider).
-          - Without it, Windows chooses. See the collection's C(docs/windows.md).
+          - Without it, Windows chooses. See the collection's C(docs/reference/windows.md).
         type: str
       keys:
         description: The keys; several for O(exports[].format=pkcs12) only.

@@ -17,7 +17,7 @@ description:
   - Keys that may sign are not archived, and do not fail the task. Keep the old archive for those that also decrypt.
   - A listed file that cannot be read blocks no other, and fails the task at the end. So does an alarm.
   - The passwords are read on the host, and never reach the controller. No file in the directory is changed.
-  - See the collection's C(docs/windows.md).
+  - See the collection's C(docs/reference/windows.md).
 options:
   path:
     description:

@@ -27,7 +27,7 @@ from scripted_acme import run_module, start_scripted
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
-PAGE = Path(__file__).parents[2] / "docs/acme.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/acme.md"
 
 
 @pytest.fixture(name="pebble", scope="module")

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE, ROTATION = DOCS / "certificates.md", DOCS / "rotation.md"
+PAGE, ROTATION = DOCS / "reference/certificates.md", DOCS / "reference/rotation.md"
 
 
 def blocks(kind: str) -> list[str]:
@@ -127,7 +127,7 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
 
 
 def test_your_tasks_are_those_of_a_rotation(scene: story.Scene, chain: tuple[Made, Made], host: story.Machine) -> None:
-    """The example of docs/rotation.md, and tasks that bring nothing."""
+    """The example of docs/reference/rotation.md, and tasks that bring nothing."""
     root, dummy = chain
     tasks = scene.folder / "certify.yml"
     tasks.write_text(re.findall(r"`certify\.yml`, .*?```yaml\n(.*?)```", ROTATION.read_text(), re.DOTALL)[0])

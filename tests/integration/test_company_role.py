@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The scenario of docs/testing.md, run as it stands, and what keeps its agents, who ask nobody, from real keys."""
+"""The scenario of test-a-role.md, run as it stands, and what keeps its agents, who ask nobody, from real keys."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_users_install_what_the_scenario_runs_with(tmp_path: Path) -> None:
 
 
 def _page() -> str:
-    return (ROOT / "docs/testing.md").read_text()
+    return (ROOT / "docs/how-to/test-a-role.md").read_text()
 
 
 def _refusing_tasks(folder: Path, hosts: dict[str, dict]) -> dict[str, str]:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The example of docs/data-recovery.md, run as it stands there; and a task that fails after the rest came out."""
+"""The example of data-recovery.md, run as it stands there; and a task that fails after the rest came out."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import re
 import subprocess
 from pathlib import Path
 
-PAGE = Path(__file__).parents[2] / "docs" / "data-recovery.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/data-recovery.md"
 
 
 def test_the_example(tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A folder of PKCS#12 files moves into the vault with the play of docs/key-history.md, and a quorum gives a key back.
+"""A folder of PKCS#12 files moves into the vault with the play of key-history.md, and a quorum gives a key back.
 
 KEYOPS_PKCS12_FILES=200 tests/tools/with-env pytest -s tests/integration/test_pkcs12_folder.py
 """
@@ -20,7 +20,7 @@ import story
 import yaml
 from local_play import Controller
 
-PAGE = Path(__file__).parents[2] / "docs" / "key-history.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/key-history.md"
 FILES = int(os.environ.get("KEYOPS_PKCS12_FILES", "4"))
 OWNER = "alice@example.com"
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys that other programs generated, in the files that services read (docs/services.md)."""
+"""Keys that other programs generated, in the files that services read (docs/reference/services.md)."""
 
 from __future__ import annotations
 

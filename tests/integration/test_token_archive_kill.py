@@ -87,7 +87,7 @@ class Round:
         shutil.copytree(self.kept, self.folder)
 
     def mend_tokens(self) -> None:
-        """SoftHSM itself empties ``token.object`` when it is killed in a login (docs/tokens.md)."""
+        """SoftHSM itself empties ``token.object`` when it is killed in a login (docs/reference/tokens.md)."""
         for path in self.folder.rglob("token.object"):
             if not path.read_bytes():
                 shutil.copyfile(self.kept / path.relative_to(self.folder), path)
@@ -96,7 +96,7 @@ class Round:
         """Kind and label of every object: ``("Private", "agrees")``, sorted.
 
         Without those that have no attributes at all, because SoftHSM was killed before it wrote one: nobody can tell
-        that they are keys, so nothing removes them (docs/tokens.md).
+        that they are keys, so nothing removes them (docs/reference/tokens.md).
         """
         objects, kind = [], ""
         for line in self.host.objects(token).splitlines():

@@ -6,7 +6,7 @@
 
 Everything lies in one folder: ``ca.pem``, ``root-token``, ``unseal-key``, ``cluster.json`` (the nodes' addresses) and a
 folder for each node with its configuration, storage and log. One unseal key and a root token in files are for tests
-only; a real cluster is unsealed and administered by people (docs/production.md).
+only; a real cluster is unsealed and administered by people (docs/how-to/production.md).
 
     tests/lib/openbao_cluster.py up FOLDER [N [AUDIT-FILE]]    starts N nodes (default 3), or those that do not run
     tests/lib/openbao_cluster.py down FOLDER                   stops them and removes the folder

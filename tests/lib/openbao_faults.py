@@ -162,7 +162,7 @@ class FaultyCluster(Cluster):
         self._restart(node)
 
     def _restart(self, node: Node) -> None:
-        """As docs/production.md says: OpenBao 2.7.2 may go on as a second leader, or as one that takes nothing."""
+        """As production.md says: OpenBao 2.7.2 may go on as a second leader, or as one that takes nothing."""
         time.sleep(0.5)  # what it does in between, its clients see
         self.kill(node)
         self.start(node)

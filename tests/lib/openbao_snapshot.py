@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Backup of an OpenBao cluster as its users do it: a Raft snapshot, restored into a new cluster (docs/production.md).
+"""Backup of an OpenBao cluster as its users do it: a Raft snapshot, restored into a new cluster (production.md).
 
     tests/lib/openbao_snapshot.py save FOLDER FILE                               from the cluster in FOLDER
     tests/lib/openbao_snapshot.py restore FOLDER FILE OLD-FOLDER [AUDIT-FILE]    into a new cluster in FOLDER

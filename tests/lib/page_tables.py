@@ -73,7 +73,7 @@ def updated(page: str, text: str) -> str:
             before, opened, rest = text.partition(start)
             dummy_old, closed, after = rest.partition(end)
             if not (opened and closed):
-                raise ValueError(f"docs/{page} lacks the marks {start.strip()} and {end.strip()}")
+                raise ValueError(f"docs/reference/{page} lacks the marks {start.strip()} and {end.strip()}")
             text = f"{before}{start}\n{make()}\n{end}{after}"
     return text
 
@@ -91,5 +91,5 @@ def _table(header: list[str], rows: Iterable[list[str]]) -> str:
 
 if __name__ == "__main__":
     for page in sorted({page for page, dummy_name in TABLES}):
-        path = CHECKOUT / "docs" / page
+        path = CHECKOUT / "docs" / "reference" / page
         path.write_text(updated(page, path.read_text()))

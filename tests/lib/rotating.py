@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Dr
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
-_PAGE = Path(__file__).resolve().parents[2] / "docs" / "rotation.md"
+_PAGE = Path(__file__).resolve().parents[2] / "docs/reference/rotation.md"
 _CERTIFY = re.compile(r"`certify\.yml`, .*?```yaml\n(.*?)```", re.DOTALL)
 
 #: What has a durable effect in a rotation (killing.die_after).
@@ -111,7 +111,7 @@ class Rotated:
         return bool(switched["changed"])
 
     def variables(self, controller: Path) -> dict:
-        """For the playbook: certificates come as in docs/rotation.md; the file ``told`` has what the services know."""
+        """For the playbook: certificates come as in rotation.md; the file ``told`` has what the services know."""
         (controller / "certify.yml").write_text(_CERTIFY.search(_PAGE.read_text()).group(1))
         for name in ("ca.pem", "ca.key"):
             (controller / name).write_bytes(self.authority.read_bytes())

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What docs/awx.md and docs/schedule.md tell to write down is what the tools and the collection take."""
+"""What awx.md and schedule.md tell to write down is what the tools and the collection take."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ ROOT = Path(__file__).parents[2]
 
 def blocks(page: str) -> list:
     """The YAML of a page."""
-    texts = re.findall(r"^```yaml\n(.*?)^```$", (ROOT / "docs" / page).read_text(), re.DOTALL | re.MULTILINE)
+    texts = re.findall(
+        r"^```yaml\n(.*?)^```$", (ROOT / "docs" / "reference" / page).read_text(), re.DOTALL | re.MULTILINE
+    )
     return [yaml.safe_load(text) for text in texts]
 
 

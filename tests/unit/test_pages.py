@@ -38,7 +38,7 @@ _SOURCE = re.compile(r"(?<![\w*/.<>{}$-])(?!(?:[\w.-]+/)*NAME\.)(?:[\w.-]+/)*[\w
 
 @pytest.mark.parametrize("page", sorted({page for page, dummy_name in page_tables.TABLES}))
 def test_tables_are_those_of_the_code(page: str) -> None:
-    text = (CHECKOUT / "docs" / page).read_text()
+    text = (CHECKOUT / "docs" / "reference" / page).read_text()
     remedy = "run tests/tools/with-env python tests/lib/page_tables.py"
     assert page_tables.updated(page, text) == text, remedy
 
@@ -97,7 +97,9 @@ def test_named_source_files_exist() -> None:
 
 
 def test_every_module_role_and_playbook_has_its_row() -> None:
-    modules, playbooks = ((CHECKOUT / "docs" / name).read_text() for name in ("modules.md", "playbooks.md"))
+    modules, playbooks = (
+        (CHECKOUT / "docs" / "reference" / name).read_text() for name in ("modules.md", "playbooks.md")
+    )
     names = [path.stem for path in FILES if path.parent == CHECKOUT / "plugins" / "modules" and path.stem != "__init__"]
     names += {path.relative_to(CHECKOUT).parts[1] for path in FILES if path.is_relative_to(CHECKOUT / "roles")}
     assert [name for name in names if f"`{name}`" not in modules] == []

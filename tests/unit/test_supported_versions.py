@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""docs/supported.md is the one table of what is supported: everything else that names a range agrees with it."""
+"""supported.md is the one table of what is supported: everything else that names a range agrees with it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ import yaml
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _supported
 
 CHECKOUT = Path(__file__).parents[2]
-ROWS = re.findall(r"^\| ([^|]+) \| ([\d.]+) \| ([\d.]+) \|$", (CHECKOUT / "docs/supported.md").read_text(), re.M)
+ROWS = re.findall(
+    r"^\| ([^|]+) \| ([\d.]+) \| ([\d.]+) \|$", (CHECKOUT / "docs/reference/supported.md").read_text(), re.M
+)
 TABLE = {name.split(",")[0]: (oldest, newest) for name, oldest, newest in ROWS}
 
 

@@ -159,7 +159,7 @@ def check_digest(value: object, digits: int = 64) -> str:
 def check_id(value: str, option: str) -> str:
     """Return a key ID or request ID that was given in an option, or raise OptionError with the option's name."""
     if "REDACTED" in value:
-        raise OptionError(f"{option}: Ansible masked part of this ID; see docs/supported.md, Masked IDs")
+        raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
     if not re.fullmatch("[0-9a-f]{64}", value):
         raise OptionError(f"{option}: {value[:80]!r} is no ID; an ID has 64 lower-case hexadecimal digits")
     return value

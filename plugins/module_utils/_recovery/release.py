@@ -181,7 +181,7 @@ def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
     if keys.load_post_quantum_key is None:
         raise OptionError(
             f"post_quantum_key: is missing; the shares of agent {keys.name!r} have a post-quantum layer, which only "
-            "this key takes off. Name its file; if it is lost, have the agent replaced (docs/agents.md)"
+            "this key takes off. Name its file; if it is lost, have the agent replaced (docs/reference/agents.md)"
         )
     return post_quantum_layer_open.remove_layer(message, keys.load_post_quantum_key(), digest)
 

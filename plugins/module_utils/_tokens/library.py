@@ -139,7 +139,7 @@ def load(path: str) -> Any:
             ) from error
         raise TokenLibraryError(
             f"uri: the PKCS#11 library {path} does not start ({name_of(error)}); check the environment "
-            "variables and services that it needs (docs/tokens.md)"
+            "variables and services that it needs (docs/reference/tokens.md)"
         ) from error
 
 

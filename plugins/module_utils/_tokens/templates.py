@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 with contextlib.suppress(ImportError):
     from pkcs11 import Attribute, PKCS11Error
 
-#: Usage to the uses of the private and of the public half (docs/tokens.md). All others are false.
+#: Usage to the uses of the private and of the public half (docs/reference/tokens.md). All others are false.
 _USES = {
     **dict.fromkeys(("signature", "certificate_signing", "authentication"), (("SIGN",), ("VERIFY",))),
     "key_transport": (("DECRYPT",), ("ENCRYPT",)),
@@ -40,7 +40,7 @@ def make_private_template(usage: str, extractable: bool, signs: bool = False, un
     """Every attribute that a private key of this usage has on a token, but for label, ID, type and value.
 
     Args:
-        signs: a session key that may sign, and be changed, until it is copied (docs/tokens.md).
+        signs: a session key that may sign, and be changed, until it is copied (docs/reference/tokens.md).
         unwraps: UNWRAP was asked for. The public half never gets WRAP: with it and DECRYPT, what the token holds could
             be had in the clear.
     """

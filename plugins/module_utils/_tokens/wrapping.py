@@ -99,7 +99,8 @@ class Wrapper:
         reasons = ", ".join(f"{mechanism}: {answer}" for mechanism, answer in answers.items())
         raise NotWrappable(
             f"the token {self._label!r} does not wrap the key {name} ({reasons}), so it can never be archived from "
-            "there. Make a new key that the token can wrap: extractable, and of a type that it wraps (docs/tokens.md)"
+            "there. Make a new key that the token can wrap: extractable, and of a type that it wraps "
+            "(docs/reference/tokens.md)"
         )
 
     def wrap_to(self, session_key: Any, public_key: bytes) -> tuple[str, bytes]:

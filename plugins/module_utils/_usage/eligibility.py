@@ -4,7 +4,7 @@
 
 """Decides whether a key may be archived. A signing key never is: not by option, not by mislabelling.
 
-The steps come in this order, and the first that objects is the refusal; so a key has a single class. docs/usage.md
+The steps come in this order, and the first that objects is the refusal; so a key has a single class. usage.md
 shows this list (tests/lib/page_tables.py writes it).
 
  1. SigningOnlyTypeRefused: the type can only sign (Ed25519, Ed448, DSA, RSASSA-PSS, ML-DSA, SLH-DSA), whatever is
@@ -221,7 +221,7 @@ def _judge_key_usages(own: tuple[CertificateFacts, ...]) -> None:
                 f"{_show(certificate)} allows {_list_some(signing)}, so the key may have signed, and a signing key is "
                 "never archived. Make a second key with the usage key_transport, and ask the authority for a "
                 "certificate of its own, for encryption alone. Keep this key until what was encrypted to it is "
-                "decrypted (docs/usage.md, Keys that sign and encrypt)."
+                "decrypted (docs/reference/usage.md, Keys that sign and encrypt)."
             )
     for certificate in own:
         if not certificate.key_usage and not certificate.is_for_efs:

@@ -46,7 +46,7 @@ class ModuleRunner(ActionBase):
         if not filtered:
             raise AnsibleNotKnown(
                 "this release of ansible-core is not known to keyops.lifecycle, and nothing that the host returned was "
-                "used: install a release that the collection was tested with (docs/supported.md)"
+                "used: install a release that the collection was tested with (docs/reference/supported.md)"
             )
         warnings = [*map(_read_text, result.pop("warnings", None) or []), *filtered[-1]]
         return {**result, **({"warnings": warnings} if warnings else {})}

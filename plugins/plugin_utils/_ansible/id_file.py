@@ -21,7 +21,7 @@ from pathlib import Path
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.known_heads import locate_state
 
 #: The path may be masked, too.
-_PAGE = "(docs/supported.md, Masked IDs)"
+_PAGE = "(docs/reference/supported.md, Masked IDs)"
 _SECRETS = "ansible.module_utils.secrets"
 
 

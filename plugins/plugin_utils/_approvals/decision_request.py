@@ -39,7 +39,7 @@ def run(task: ControllerTask) -> dict:
     if not any(target.sealed_keys for target in targets):
         raise OptionError(
             "purpose: no share of these keys can go yet; run the playbook protect first, which adds the missing layers "
-            "(docs/agents.md says what stays)"
+            "(docs/reference/agents.md says what stays)"
         )
     try:
         certificate = read_certificate(params["signing_certificate"], "signing_certificate", times.now())

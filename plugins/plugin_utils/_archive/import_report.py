@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The report of an import: a CSV row for each key in each file, and for each file without one (docs/windows.md).
+"""The report of an import: a CSV row for each key in each file, and for each file without one (windows.md).
 
 Names come from certificates and from the list, so no cell can begin a formula. Rows are spooled to a temporary file,
 which has only public facts.

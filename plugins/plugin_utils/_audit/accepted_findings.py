@@ -73,7 +73,7 @@ def read_acceptances(options: Sequence[Mapping], today: datetime.date) -> list[A
 def _read(item: Mapping, option: str, today: datetime.date) -> Acceptance:
     kind = finding_kinds.BY_NAME.get(str(item["id"]))
     if kind is None:
-        raise OptionError(f"{option}.id: {str(item['id'])!r} is no kind of finding; docs/audit.md lists them")
+        raise OptionError(f"{option}.id: {str(item['id'])!r} is no kind of finding; docs/reference/audit.md lists them")
     if not str(item["reason"]).strip():
         raise OptionError(f"{option}.reason: say why the finding is accepted")
     return Acceptance(

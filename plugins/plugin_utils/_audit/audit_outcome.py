@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The audit's outcome as data (docs/audit.md, ``keyops-audit/1``): what is returned, kept in files and reported."""
+"""The audit's outcome as data (audit.md, ``keyops-audit/1``): what is returned, kept in files and reported."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The kinds of findings: stable ID, slug, severity, title and remedy. The table in docs/audit.md is made
+"""The kinds of findings: stable ID, slug, severity, title and remedy. The table in docs/reference/audit.md is made
 from them (tests/lib/page_tables.py).
 
 An ID is never given to another kind, and a kind that nothing yields any more stays here: acceptances, SARIF readers
@@ -138,7 +138,7 @@ KEY_UNREADABLE = Kind(
 )
 TOKEN_UNSOUND = Kind(
     *("KL025", "token-unsound", "high", "Token that does not enforce its own rules"),
-    "Keep no signing keys on it; update its firmware or take another token (docs/tokens.md).",
+    "Keep no signing keys on it; update its firmware or take another token (docs/reference/tokens.md).",
 )
 HOST_NOT_AUDITED = Kind(
     *("KL026", "host-not-audited", "high", "Host that was not audited"),
@@ -195,7 +195,8 @@ GROUP_UNPROVEN = Kind(
 )
 NOT_RECOVERABLE = Kind(
     *("KL038", "not-recoverable", "critical", "Archived key that today's agents cannot recover"),
-    "Have the former agents hand their shares over while they still have their keys (docs/agents.md). If the key is "
+    "Have the former agents hand their shares over while they still have their keys (docs/reference/agents.md). If "
+    "the key is "
     "still on its host, archive it again.",
 )
 KEY_WITHOUT_HOST = Kind(

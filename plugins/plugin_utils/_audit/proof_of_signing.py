@@ -4,7 +4,7 @@
 
 """Evidence that an archived key signs, and whether an adversary could have forged it (retroactive detection).
 
-Only evidence that a trusted authority or the key itself must have made freezes a key (docs/audit.md):
+Only evidence that a trusted authority or the key itself must have made freezes a key (docs/reference/audit.md):
 
 1. A certificate whose usage signs and which chains to a configured trust anchor, each link verified.
 2. A certificate or request whose usage signs and which the key itself has signed.

@@ -204,7 +204,7 @@ def _list_left(
             "Remove {}, or add it to keyops_keys, and run this again.",
         ),
         ([name for name, search in searches.items() if search.failure], "Solve the failure on {}, and run this again."),
-        (agents, "Report the recovery agent {} as lost (docs/agents.md)."),
+        (agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
         (
             [host] if host and host_states.read(task.vault, host).state == host_states.COMPROMISED else [],
             "Rebuild {} and run this again with keyops_rebuilt=true, or retire it.",

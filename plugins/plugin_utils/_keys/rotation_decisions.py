@@ -147,7 +147,8 @@ def hold_shared(planned: dict, others: Mapping[str, Mapping[str, str]]) -> dict:
         return planned
     problem = (
         f"{planned['key']} is also in use on {', '.join(hosts)}, and rotating it would give each host a key of its "
-        "own. If you want that, give split_shared: true; otherwise see docs/rotation.md, Keys that hosts share"
+        "own. If you want that, give split_shared: true; otherwise see docs/reference/rotation.md, Keys that hosts "
+        "share"
     )
     return {**planned, "state": "shared", "problem": problem}
 

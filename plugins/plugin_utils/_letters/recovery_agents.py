@@ -264,7 +264,9 @@ class _Round:
                 *(f"  {'send' if row['new'] else 'sent'}: {path}" for path in row["files"]),
             ]
         if any(row["state"] == DECLINED and row["step"] in ("repair", "reshare") for row in letters):
-            lines.append("If the recipient or the prover has declined, set another in the group (docs/agents.md).")
+            lines.append(
+                "If the recipient or the prover has declined, set another in the group (docs/reference/agents.md)."
+            )
         lines += [f"Code for {what}; tell it by telephone: {code}" for what, code in codes.items()]
         if letters and check_mode:
             lines.append("(check mode) No letter was written. Run without --check to write the new ones.")

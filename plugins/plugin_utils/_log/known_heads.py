@@ -74,7 +74,7 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     return (
         f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
         "before, so later holds, destructions and keys may be missing. Run the playbook merge with a newer copy if "
-        "there is one, and then with -e keyops_accept_rollback=REASON (docs/vault.md)"
+        "there is one, and then with -e keyops_accept_rollback=REASON (docs/reference/vault.md)"
     )
 
 

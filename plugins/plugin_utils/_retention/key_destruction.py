@@ -130,7 +130,7 @@ def _describe(task: ControllerTask, results: list[dict]) -> dict:
     listed = task.vault.list("deposits/", limit=100) if results else []
     copies = [path for path in listed if not path.startswith("deposits/log/")]
     if copies:
-        warnings.append("escrow agencies have deposits, which may still hold these keys (docs/escrow.md)")
+        warnings.append("escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)")
     return {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
 
 

@@ -55,7 +55,7 @@ _PAGE = 200
 
 @dataclass(frozen=True)
 class Activity:
-    """The rows are those of the status (docs/status.md).
+    """The rows are those of the status (docs/reference/status.md).
 
     Attributes:
         unreceipted: by group, when its last deposit was written, if there is no receipt for that one.

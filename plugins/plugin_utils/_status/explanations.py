@@ -75,7 +75,9 @@ def _explain_absence(recorded: RecordedAgent, key: ArchivedKey, roster: Roster) 
 
 def explain_handover(former: Iterable[str]) -> str:
     """The steps that move the shares of former agents to today's."""
-    return f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares (docs/agents.md)."
+    return (
+        f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares (docs/reference/agents.md)."
+    )
 
 
 def explain_risk(route: Route, risk: str) -> str:

@@ -84,7 +84,9 @@ def _for_agents(status: Mapping) -> Iterator[_Step]:
     if status["counts"]["recoverable"] and (
         lost := [row["name"] for row in agents if row["state"] in ("lost", "failed")]
     ):
-        text = f"Unless their keys can be restored, replace {', '.join(lost)} in the inventory (docs/agents.md)."
+        text = (
+            f"Unless their keys can be restored, replace {', '.join(lost)} in the inventory (docs/reference/agents.md)."
+        )
         yield text, "agents"
     if due := [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]:
         yield f"Have {', '.join(due)} prove that their keys work.", "agents"

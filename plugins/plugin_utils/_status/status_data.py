@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The status as data (``keyops-status/1``, docs/status.md). Its size does not grow with the number of keys."""
+"""The status as data (``keyops-status/1``, status.md). Its size does not grow with the number of keys."""
 
 from __future__ import annotations
 

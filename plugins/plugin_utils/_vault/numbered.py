@@ -75,7 +75,8 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
     if destroyed:
         raise DestroyedRefused(
             f"{', '.join(sorted(destroyed)[:5])}: destroyed under dual control, and what was destroyed is not archived "
-            "again; generate a new key. If nobody condemned it, a vault server has deleted it: docs/vault.md says how "
+            "again; generate a new key. If nobody condemned it, a vault server has deleted it: "
+            "docs/reference/vault.md says how "
             "it comes back"
         )
     return got

@@ -32,7 +32,7 @@
     that: __keyops_shared | length == 0
     fail_msg: >-
       Other hosts of this play also use {{ __keyops_shared | map(attribute='key') | join(', ') }}, and rotating would give each host a key of its
-      own. If you want that, give split_shared: true; otherwise see docs/rotation.md, Keys that hosts share.
+      own. If you want that, give split_shared: true; otherwise see docs/reference/rotation.md, Keys that hosts share.
     quiet: true
   vars:
     __keyops_kept_whole: >-

@@ -56,7 +56,7 @@ def run(task: HostTask) -> FlowResult:
     if certificate and not existing:
         raise OptionError(
             f"certificate: {params['certificate']} exists without its key, {params['key']}. Put the key back. If it is "
-            "lost, make all keys anew in another folder, and have the agent replaced (docs/agents.md)"
+            "lost, make all keys anew in another folder, and have the agent replaced (docs/reference/agents.md)"
         )
     new: list[_files.NewFile] = []
     try:

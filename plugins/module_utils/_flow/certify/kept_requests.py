@@ -4,7 +4,7 @@
 
 """The certificate requests of nonsigning keys on tokens: signed while the key is made, and kept.
 
-Such a key signs its own request while it is a session object, and never again (docs/tokens.md). So the request is made
+Such a key signs its own request while it is a session object, and never again (tokens.md). So the request is made
 when the key is, and lies in ``<state folder>/certificate_requests/<key ID>.pem`` until module csr hands it out. It is
 public, and no key is lost with it: only its own request is.
 """

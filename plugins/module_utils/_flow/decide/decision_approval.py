@@ -70,7 +70,7 @@ def _check_layers(task: HostTask) -> FlowResult:
     if load is None:
         raise OptionError(
             "post_quantum_key: is missing; this decision is about shares with a layer that only this key takes off. "
-            "Name its file; if it is lost, have the agent replaced (docs/agents.md)"
+            "Name its file; if it is lost, have the agent replaced (docs/reference/agents.md)"
         )
     key = load()
     for digest, text in task.relay["shares"].items():

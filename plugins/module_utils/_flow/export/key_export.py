@@ -4,7 +4,7 @@
 
 """Export keys for their owner: password-protected files, sealed ones, and keys brought into the owner's own token.
 
-This is the one place where a private key leaves its file on purpose (docs/delivery.md), and it leaves under a password:
+This is the one place where a private key leaves its file on purpose (delivery.md), and it leaves under a password:
 
 1. Everything is read, judged (export_sources.py) and compared (export_plan.py) before anything is written;
    one error, and nothing is.

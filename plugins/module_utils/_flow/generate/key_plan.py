@@ -222,7 +222,8 @@ def _choose(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool)
     if existing.usage == usage_attribute.CONFLICT and wish.regenerate == "fail":
         raise KeyExists(
             f"{wish.key}: the existing key is bound to several usages, and one key has one usage. Make a second key at "
-            "another path (docs/usage.md, Keys that sign and encrypt); regenerate: never keeps this one as it is"
+            "another path (docs/reference/usage.md, Keys that sign and encrypt); regenerate: never keeps this one as "
+            "it is"
         )
     if differing and wish.regenerate == "fail":
         raise KeyExists(

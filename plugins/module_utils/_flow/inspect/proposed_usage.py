@@ -37,7 +37,7 @@ except ImportError as error:
     note_missing_library(error)
 
 _EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
-_SECOND_KEY = "use one key per usage (docs/usage.md)"
+_SECOND_KEY = "use one key per usage (docs/reference/usage.md)"
 
 
 def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str, str | None]:

@@ -75,7 +75,7 @@ def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
     if facts is None:
         raise KeyNotFound(
             f"acme.account_key: there is no key at {path} on the controller; restore it, or generate one with "
-            "private_key (docs/acme.md)"
+            "private_key (docs/reference/acme.md)"
         )
     if facts.bound_usage in NONSIGNING:
         raise OptionError(f"acme.account_key: {path} is a decryption key; generate one with usage: authentication")

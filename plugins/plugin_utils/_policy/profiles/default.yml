@@ -9,7 +9,7 @@ description: What this collection recommends when nothing stricter is required.
 all_usages:
   maximum_mode:
     value: '0640'
-    source: keyops.lifecycle, docs/policy.md (default)
+    source: keyops.lifecycle, docs/reference/policy.md (default)
     note: The owner may read and write, the group may read, others nothing.
 
 usages:

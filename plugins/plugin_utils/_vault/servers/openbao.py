@@ -121,7 +121,8 @@ class OpenBaoVault(Vault):
     def _explain_expiry(self, when: str) -> ArchiveExpires:
         return ArchiveExpires(
             f"vault.mount: the engine {self._mount!r} deletes what it gets ({when}), so it is no archive; set "
-            "delete_version_after of its configuration to 0s (role vault), and see docs/vault.md for what is in it"
+            "delete_version_after of its configuration to 0s (role vault), and see docs/reference/vault.md for what "
+            "is in it"
         )
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:

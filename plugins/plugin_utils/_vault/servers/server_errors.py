@@ -35,7 +35,9 @@ def named_errors(options: ServerOptions) -> Iterator[None]:
                 "no vault.ca_cert is given: name the file with the certificate of the authority of your servers there"
             )
         if "key usage extension" in str(error) or "Key Identifier" in str(error):
-            remedy = "Python 3.13 demands it: have that certificate issued anew with it (docs/production.md, TLS)"
+            remedy = (
+                "Python 3.13 demands it: have that certificate issued anew with it (docs/how-to/production.md, TLS)"
+            )
         raise VaultUnavailable(
             f"vault.url: the TLS connection to {options.url} fails ({_find_reason(error)}); {remedy}"
         ) from error

@@ -205,7 +205,7 @@ def _explain_refusal(setting: Setting, answer: Answer, what: str) -> VaultError:
     if answer.status == 403:
         return VaultForbidden(
             f"settings: this credential may not {what} {setting.path}; give an administrator's in vault, and check the "
-            "namespace: a policy for one has its paths behind its name (docs/production.md)"
+            "namespace: a policy for one has its paths behind its name (docs/how-to/production.md)"
         )
     errors = _SECRET if any(str(setting.data[name]) in answer.errors for name in setting.secret) else answer.errors
     kind = DeclarativeOnly if "declarative" in errors else VaultError

@@ -1,5 +1,5 @@
 ---
-# As in docs/rotation.md.
+# As in docs/reference/rotation.md.
 - name: Fetch the request
   ansible.builtin.slurp:
     src: "{{ keyops_to_certify.request }}"

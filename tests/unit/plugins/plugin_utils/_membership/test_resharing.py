@@ -48,7 +48,7 @@ def test_who_stays_counts_in_the_new_group(office):
 
 
 def test_the_old_quorum_still_opens_what_was_archived_before(office):
-    """Its shares are the way back, should the new agents fail (docs/agents.md)."""
+    """Its shares are the way back, should the new agents fail (docs/reference/agents.md)."""
     old = office.scene.agents
     office.reshare(old[:3], [*old, *office.enrol("berta")], 5)
     assert office.recover(old[2:], "replacement")["results"][0]["record"] == 1

@@ -125,6 +125,6 @@ def test_nothing_can_change_a_policy() -> None:
 
 
 def test_the_page_has_every_rule_and_every_profile() -> None:
-    page = (Path(__file__).resolve().parents[5] / "docs" / "policy.md").read_text()
+    page = (Path(__file__).resolve().parents[5] / "docs/reference/policy.md").read_text()
     for name in [*policy_schema.read_schema()["$defs"]["rules"]["properties"], *policy_loading.PROFILES]:
         assert f"`{name}`" in page, name
