@@ -4,8 +4,8 @@
 
 """The table of algorithms: each type of key in one row, with what it can be used for and what makes it.
 
-A new algorithm is a new row (docs/architecture.md, "Adding something"). Everything is an allow-list: a type without a
-row has no usage, so its keys are neither made nor archived.
+A new algorithm is a new row (docs/architecture.md, "Extending the collection"). Everything is an allow-list: a type
+without a row has no usage, so its keys are neither made nor archived.
 
 cryptography is loaded only where a key is made or read: options need nothing but the words.
 """

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import expl
 
 PLUGINS = Path(__file__).parents[4] / "plugins"
 SCHEMA = PLUGINS / "plugin_utils" / "_policy" / "policy.schema.json"
-#: docs/architecture.md, "Adding something", names these.
+#: docs/architecture.md, "Extending the collection", names these.
 PLACES = {
     "doc_fragments/private_key.py",
     "doc_fragments/rotation.py",
