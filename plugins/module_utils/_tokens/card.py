@@ -298,8 +298,12 @@ class _EdKey(_Key):
 def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: str = "") -> bytes:
     """EME-OAEP decoding (RFC 8017 section 7.1.2, step 3).
 
+    This is not constant-time: stripping the zero bytes and the final checks depend on the data, and Python gives no
+    timing guarantees. That is acceptable because a timing attack needs many precisely measured, adaptively chosen
+    decryptions, and this runs only in tasks that the key's holder or operator starts, never in a network service.
+
     Raises:
-        ValueError: the same for every kind of wrong padding, after the same work.
+        ValueError: the padding is invalid; the message is the same for every cause.
     """
     size = hashlib.new(hash_name).digest_size
     masked_seed, masked = block[1 : 1 + size], block[1 + size :]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which archived key belongs at which place of a host (docs/formats.md, "Places").
+"""Which archived key belongs at which place of a host (docs/formats.md, "Key locations").
 
 A key that is not at its place is lost. Whoever is about to make another one there asks here first.
 
