@@ -47,6 +47,11 @@ agent: ## Build the wheel of keyops-agent in .build/dist/, and install it in an 
 	@$(build)/uv/bin/uv pip install --quiet --no-config --no-cache --offline --compile-bytecode --reinstall-package keyops-agent \
 		--python $(build)/venv-agent $(build)/dist/keyops_agent-*.whl
 
+.PHONY: dist
+dist: setup agent ## Build the collection and the wheel of keyops-agent in .build/dist/
+	@$(run) tests/tools/check_tarball $(build)/dist
+	@ls -1 $(build)/dist/*.tar.gz $(build)/dist/*.whl
+
 .PHONY: check
 check: setup ## Run the quick static checks, and the unit tests of what changed since origin/main
 	@$(run) tests/tools/lint ruff ruff-format mypy yamllint shell

@@ -1,7 +1,7 @@
 ---
 namespace: keyops
 name: lifecycle
-version: 0.1.0
+version: 1.0.0
 readme: README.md
 authors:
   - keyops.lifecycle maintainers

@@ -10,7 +10,7 @@ DOCUMENTATION = r"""
 name: job_statistics
 type: aggregate
 short_description: Write how many keys a run archived, and what the event log's head is
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Writes a JSON file with the number of keys that a run of C(ansible-playbook) archived, found in the vault already,
     was refused, or left pending, the number of hosts that failed or were not reached, and whether the event log

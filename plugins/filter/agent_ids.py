@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: agent_ids
 short_description: Tell the IDs of recovery agents
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns the agents of recovery groups, each once, with its agent ID. That is the key ID of its encryption
     certificate, and the name of its folders in the vault.

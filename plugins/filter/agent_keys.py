@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: agent_keys
 short_description: The keys of a recovery agent, as items of a list like keyops_keys
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item for each key of a recovery agent, with its certificate request.
   - These keys are not archived. A lost agent is replaced by another.

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: audit_report
 short_description: Show the outcome of a fleet audit in another form
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Turns what M(keyops.lifecycle.fleet_audit) returns as C(audit) into a page of HTML, into SARIF 2.1.0, or into
     metrics for Prometheus.

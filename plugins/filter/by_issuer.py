@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: by_issuer
 short_description: Group the certificates that a list like keyops_keys wants by who issues them
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item for each issuer, with the certificates that the module M(keyops.lifecycle.key_certificate) looks
     after.

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: card_certificates
 short_description: The keys of owners' cards with their certificates
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns the keys that are exported into cards, and those that the same cards have made, each with its certificate.
 author: keyops.lifecycle maintainers (@keyops)

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: code
 short_description: Write an ID as the code that agents type
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - The first 128 bits of a request ID or decision ID as eight groups of six digits. C(keyops-agent) asks for it.
 author: keyops.lifecycle maintainers (@keyops)

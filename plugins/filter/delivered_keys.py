@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: delivered_keys
 short_description: The keys that go from a host once their owner has them, as private_key takes them
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item with C(state=absent) for each exported key.
   - A signing key that went into a token needs no archive. So it has C(destroy_unarchived=true).

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: exported_keys
 short_description: The keys of a list like keyops_exports, each with the places that it goes to
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns each key once, with all places that it is exported to.
 author: keyops.lifecycle maintainers (@keyops)

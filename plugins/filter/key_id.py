@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: key_id
 short_description: Tell the key ID of a public key
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns the name that a key has everywhere in this collection, the lower-case hex SHA-256 of its DER
     SubjectPublicKeyInfo. It is the same for the key, its certificates and its certificate requests, wherever they are.

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: key_options
 short_description: Pick what one module takes from a list like keyops_keys
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns the items of the list that concern a module, each with only the options that this module takes.
   - For V(key_archive) these are the nonsigning keys whose C(archive) is not false, for V(csr) those that have a

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: keys_to_request
 short_description: Lost keys, as recovery_request takes them
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item for each lost key, with its key ID and the options of its place.
 author: keyops.lifecycle maintainers (@keyops)

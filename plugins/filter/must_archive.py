@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: must_archive
 short_description: Pick the keys that a policy wants archived
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns the items of a list like C(keyops_keys) whose usage has the rule C(archive=required) in the policy, unless
     that rule is not enforced.

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: pkcs11_uri
 short_description: Take a PKCS#11 URI apart
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns what a PKCS#11 URI (RFC 7512) names, decoded. It is as strict as the modules are, so a URI that they refuse
     is an error here too.

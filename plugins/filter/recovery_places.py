@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: recovery_places
 short_description: Where each requested key goes, as key_recovery takes it
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item for each requested key that has a place. The request names the place, or else it is the one that
     the host archived the key from last, if the list of its keys still has that place.

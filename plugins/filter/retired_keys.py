@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: retired_keys
 short_description: The old keys that a rotation removes, as private_key takes them
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item with C(state=absent) for each old key whose time is over.
 author: keyops.lifecycle maintainers (@keyops)

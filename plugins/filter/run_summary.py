@@ -12,7 +12,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: run_summary
 short_description: What the roles did, by key
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns a line for each of up to ten keys, then the number of the others. Keys that need attention come first.
 author: keyops.lifecycle maintainers (@keyops)

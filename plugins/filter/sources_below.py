@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: sources_below
 short_description: The sources of data_recovery, whose destinations are below a folder
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns the sources. Their C(dest), which is relative, is now below the folder.
 author: keyops.lifecycle maintainers (@keyops)

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: successor_keys
 short_description: The successors that a rotation makes, as items of a list like keyops_keys
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns an item for each key that is due, or whose rotation has begun, with the options of the key itself.
   - The successor, its request and its certificate have places of their own, beside those of the key.

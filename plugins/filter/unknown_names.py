@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: unknown_names
 short_description: The names that do not exist, each with its nearest match
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Returns text for an error message about mistyped hosts, paths or IDs.
 author: keyops.lifecycle maintainers (@keyops)

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: agents
 short_description: Read the recovery agents of a folder
-version_added: 0.1.0
+version_added: 1.0.0
 author:
   - keyops.lifecycle maintainers (@keyops)
 description:

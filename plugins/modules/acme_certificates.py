@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: acme_certificates
 short_description: Complete ACME orders and fetch their certificates
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only, after the challenges of M(keyops.lifecycle.acme_order) are published.
   - M(keyops.lifecycle.key_certificate) validates and installs the certificates.

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: acme_order
 short_description: Order certificates from an ACME server
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. Creates the account if the server has none for the key.
   - Publish the challenges that it returns, and then run M(keyops.lifecycle.acme_certificates). The role

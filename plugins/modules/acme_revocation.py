@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: acme_revocation
 short_description: Revoke certificates at an ACME server
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. The account key signs, so no private key of the certificates is needed.
   - Certificates that this server did not issue are reported and left alone.

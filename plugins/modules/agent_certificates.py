@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: agent_certificates
 short_description: Certify the keys of a recovery agent on the agent's own machine
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Makes the signing certificate of a recovery agent, signed with its own key, and its encryption and wrapping
     certificates, signed with the same signing key. They contain what their requests ask for.

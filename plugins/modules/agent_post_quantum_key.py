@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: agent_post_quantum_key
 short_description: Make the ML-KEM key of a recovery agent, and its certificate, on the agent's own machine
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - With the certificate in O(keyops.lifecycle.key_archive#module:recovery_groups[].agents[].post_quantum_certificate),
     the agent's shares get a post-quantum layer.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: agent_proof
 short_description: Prove that a recovery agent still opens its shares
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Opens a sample of the agent's shares, compares each with the record of its key, and answers a challenge for the
     agent's encryption key. Then it signs a proof, which M(keyops.lifecycle.fleet_audit) reads.

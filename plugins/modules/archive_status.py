@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: archive_status
 short_description: Report whether archived keys can be recovered today
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Compares every archived key with today's recovery agents, and lists open recovery requests and decisions, holds,
     freezes, deposits, the last drill and the next steps.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: csr
 short_description: Request certificates that allow no more than the key's usage
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Writes certificate requests (PKCS#10) for private keys in files or on PKCS#11 tokens, any number in one pass.
   - The key usage in a request follows from the key's usage, and the extended key usage is limited by it. So a request

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: data_recovery
 short_description: Decrypt S/MIME messages, mailboxes and CMS files
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Decrypts S/MIME messages, whole mailboxes and CMS or PKCS#7 files, in bulk, with keys of the host that it runs on.
   - Encrypted parts of a message are replaced by their content, byte for byte; signatures inside stay. Everything else

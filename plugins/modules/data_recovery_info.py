@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: data_recovery_info
 short_description: Verify folders of recovered data
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Verifies the signed summary of a folder that M(keyops.lifecycle.data_recovery) has sealed, and every file in it. It
     reports every file that was changed, removed or added.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: decision_approval
 short_description: Approve a decision about archived keys, as one of their agents
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the agent's own machine, with C(connection=local); other connections are rejected. No share is opened.
   - For the purpose V(protect), it sees first that the agent's post-quantum key opens the layer of each of its shares.

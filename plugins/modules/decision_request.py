@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: decision_request
 short_description: Ask the agents of archived keys for a decision
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Asks the recovery agents to destroy the archive of some keys, or to lift a hold on them. It counts when a quorum of
     each key's agents has approved it with M(keyops.lifecycle.decision_approval).

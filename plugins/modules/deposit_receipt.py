@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: deposit_receipt
 short_description: Keep the receipt of a deposit
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Verifies an escrow agency's receipt and keeps it in the vault. Returns the keys of the agency's group whose newest
     revision is not in that deposit, or that today's escrow agents cannot decrypt with it.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: escrow_deposit
 short_description: Write a deposit for an escrow agency
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Writes a file with everything that one recovery group needs to give keys back when their owner no longer exists. The
     file is itself a vault, so the escrow agency works with it like any vault.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: fleet_audit
 short_description: Judge the private keys of a whole fleet
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. It judges the facts that M(keyops.lifecycle.private_key_info) gathered on every host
     against the vault and a policy. It returns findings, each with a stable ID, severity, place and remedy, and an

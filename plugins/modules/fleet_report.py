@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: fleet_report
 short_description: Report the last audit of a fleet as a page, and for machines
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. It reads the result that M(keyops.lifecycle.fleet_audit) kept in O(audit_dir), and
     writes an HTML page, SARIF 2.1.0 and metrics for Prometheus. No row passes through a template, so it is fast for

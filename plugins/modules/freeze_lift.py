@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: freeze_lift
 short_description: Lift the freezes of an archived key, as one of its recovery agents
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - The archive of a key is frozen when there is evidence that the key signs. If that evidence is wrong, or the key's
     owner needs the old messages anyway, a quorum of the key's recovery agents lifts the freeze.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: handover_completion
 short_description: Put successors into the places of a leaving agent
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Agents may create no records and no shares in the vault. When a leaving agent has handed its shares over and the
     successor has taken them, this module makes them part of the archive. Each key gets a new revision of its record,

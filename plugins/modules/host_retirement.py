@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: host_retirement
 short_description: Confirm that a host can go, and note that it has
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Fails unless today's agents can recover every decryption key of the host. Returns the keys to remove and the
     certificates to revoke, which the playbook C(retire_host) does.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: hsm_certificate
 short_description: Put certificates beside their keys on PKCS#11 tokens
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Writes the certificate of a key onto the token that the key is on, with the key's ID and label. Programs that use
     smart cards look for it there.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: hsm_info
 short_description: Report PKCS#11 tokens, what is on them, and what they really enforce
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Reports the tokens of PKCS#11 libraries, with their mechanisms and objects, but never a sensitive value.
   - With O(tokens[].probe) it tests whether a token enforces the attributes of its keys. A signing key must not decrypt,

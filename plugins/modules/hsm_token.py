@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: hsm_token
 short_description: Make PKCS#11 tokens and set their PINs
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Initialises tokens of a PKCS#11 library, sets their user PIN, and changes PINs.
   - An existing token is never initialised again, unless O(tokens[].reinitialize) asks for it. A token with objects is

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: inventory_check
 short_description: Find mistakes in the variables of a play's hosts
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Warns about variables with the prefix C(keyops_) that the collection does not know, with the nearest name that it
     knows. Also warns about encryption keys in C(keyops_keys) that nobody archives although C(archive) is not false.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_adoption
 short_description: Write a host's existing keys as keyops_keys, for review
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only, once per host, so do not delegate it. It writes the proposals of
     M(keyops.lifecycle.private_key_info) to C(HOST.yml), in the form of a C(host_vars) file.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_archive
 short_description: Archive nonsigning keys so that only a quorum of recovery agents can open them
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Seals each key on its own host and stores the sealed key, one share per recovery agent and a record of public facts
     in the vault. Neither the vault, nor the controller, nor fewer agents than the threshold can read it.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_archive_info
 short_description: Look up what the vault knows about archived keys
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. Returns the public facts about archived keys and what is wrong with their
     records. It returns no ciphertext.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_certificate
 short_description: Put certificates beside their keys once they are checked
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - An existing certificate is kept if it is valid and for the key of the request. One that this module installed is
     replaced when the request has changed since. One that another tool installed is only reported if it differs.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_compromise
 short_description: Ban stolen keys, and report what is left to do
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - A banned key is never provisioned, certified, adopted or delivered again. An archived one stays recoverable. A ban
     cannot be undone.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_destruction
 short_description: Destroy the archive of keys, by a decision of their agents
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Destroys sealed keys and shares, when a quorum of each key's agents has approved the decision. Records, the
     log, the decision and its approvals stay. A destroyed key is not archived again.

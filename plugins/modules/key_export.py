@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_export
 short_description: Hand private keys to their owners, as PKCS#12, as encrypted PKCS#8, by mail, or in a smart card
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Writes password-protected files on the host where the keys are, in a form that mail programs and operating systems
     import. One PKCS#12 file can have several keys, if their owner needs older ones, too. Or it puts a key into the

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_export_info
 short_description: Report which keys their owners have already
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Looks at what M(keyops.lifecycle.key_export) noted on this host, and at whether the keys are still there. It opens
     no key and no exported file.

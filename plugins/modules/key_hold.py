@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_hold
 short_description: Keep archived keys from being destroyed
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - One person can place a hold, since it must be quick (a lawsuit, an audit). Only a quorum of the keys' agents lifts
     it (M(keyops.lifecycle.decision_request) with O(keyops.lifecycle.decision_request#module:purpose=lift_hold)).

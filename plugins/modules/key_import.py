@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_import
 short_description: Archive the encryption keys in a directory of PKCS#12 files, for many owners
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Archives every key in the listed files as M(keyops.lifecycle.key_archive) does, with the usage that its certificates
     allow. The certificates in all files of the directory are evidence about every key.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_recovery
 short_description: Put recovered keys back on their owner's host
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the owner's host, where M(keyops.lifecycle.recovery_request) made the request. It verifies the approvals,
     opens the sealed keys with the shares of a quorum, proves that each is the requested key, and writes it with its

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_rotation
 short_description: Let the successors of keys take their places
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Gives a successor, which M(keyops.lifecycle.private_key) made beside its key, the name of the key. The old key stays
     under a name of its own. Certificate and request change together with the key.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_rotation_info
 short_description: Report which keys are due for rotation, and how far each rotation is
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Checks each key, its successor, its predecessors and their certificates, and reports what is due and why. Nothing is
     changed.

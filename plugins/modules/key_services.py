@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: key_services
 short_description: Keep copies of certificates current, and report which services must load their keys again
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - A key is pending from the moment when it or its certificate changes, by whatever means, until a task names its
     version in O(notified). It is never pending while its certificate is missing or belongs to another key.

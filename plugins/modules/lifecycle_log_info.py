@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: lifecycle_log_info
 short_description: Read and verify the log of lifecycle events
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. Checks the whole log of the vault and returns its events.
   - Each event holds the digest of the one before. That reveals an event that was edited, removed or moved, but not a

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: lost_key_info
 short_description: Report which archived keys of a host are lost
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - The O(vault) knows which archived key belongs at which place of a host. This module checks whether each place has
     its key, whole.

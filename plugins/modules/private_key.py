@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: private_key
 short_description: Generate private keys that are held to one usage, and keep, replace or remove them
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Generates any number of private keys on a host in one pass, in files or on PKCS#11 tokens.
   - Each key is bound to one usage, in its file or by the attributes that its token enforces.

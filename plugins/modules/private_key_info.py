@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: private_key_info
 short_description: Report the public facts of private keys and the evidence of their usage
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Reports each key's ID, algorithm, usage, container and file, but never its material.
   - Gathers the evidence of its usage on the host, which is certificates and certificate requests for the same public

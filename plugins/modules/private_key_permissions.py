@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: private_key_permissions
 short_description: Set mode, owner and group of private keys that exist
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Mends the files of private keys that M(keyops.lifecycle.fleet_audit) names in
     RV(keyops.lifecycle.fleet_audit#module:audit.repairs).

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: provisioned_keys
 short_description: Generate and archive the keys of a host, and request certificates for them, in one pass
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Does what M(keyops.lifecycle.private_key), M(keyops.lifecycle.key_archive) and M(keyops.lifecycle.csr) do one after
     the other, with the same options and results.

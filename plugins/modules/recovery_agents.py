@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: recovery_agents
 short_description: Converge the archive to the inventory's recovery groups
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Stores the agents' replies, compares all records with O(recovery_groups), completes what has all its signatures, and
     writes the letters that are due. Agents answer them with the command C(keyops-agent).

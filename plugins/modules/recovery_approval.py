@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: recovery_approval
 short_description: Release a recovery agent's shares to one recovery request
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the agent's own machine, with C(connection=local); other connections are rejected. The agent's keys never
     leave it.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: recovery_request
 short_description: Ask the recovery agents for archived keys
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the owner's host. Makes a one-time key there, to which the agents encrypt their shares, and a request that
     the requester signs. If keys go into a token, that token makes a second one.

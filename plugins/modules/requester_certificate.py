@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: requester_certificate
 short_description: Certify the key that signs a host's recovery requests
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Makes a self-signed certificate of the key, valid for a year. It is renewed 60 days before it ends, and when the key
     was replaced.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: revoked_certificates
 short_description: Revoke certificates with a CA's key, and keep its CRL current
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs where the CA's key is, in a file or on a PKCS#11 token. Delegate the task to that host.
   - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing

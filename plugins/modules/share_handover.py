@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: share_handover
 short_description: Hand an agent's shares to its successor
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - A recovery agent who leaves hands its shares of all archived keys to the agent who takes its place. The keys can
     then be recovered with the successor, also those of hosts that no longer exist.

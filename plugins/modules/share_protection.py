@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: share_protection
 short_description: Put the post-quantum layer around shares that are in the vault without it
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Shares of agents with a O(recovery_groups[].agents[].post_quantum_certificate) get their layer when a key is
     archived. This module adds it to the shares of keys that were archived before. It needs no host and no agent.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: share_repair
 short_description: Replace a recovery agent who is lost, or a whole group
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - When an agent's keys are lost, m other agents of its group give its successor a share of each key, the very
     one that the lost agent had.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: share_takeover
 short_description: Take over the shares of a leaving agent
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - The successor of a recovery agent opens the shares that M(keyops.lifecycle.share_handover) has handed over, compares
     each with the digest that the key's record has published, and signs for those that agree.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: signed_certificates
 short_description: Sign certificate requests with an authority's key
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs where the authority's key is, in a file or on a PKCS#11 token. Delegate the task to that host.
   - A certificate says what its request says. Its serial number is random. The authority's own limits hold, which are

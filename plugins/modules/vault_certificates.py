@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: vault_certificates
 short_description: Have certificate requests signed by the PKI engine of a vault server
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only, which passes the requests to the server. No host gets a credential of the server.
   - The engine's role decides what it certifies. It must give each key no more than its usage allows, so a usage needs a

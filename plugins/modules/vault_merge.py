@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: vault_merge
 short_description: Take over what agents have signed in a copy of the vault
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Agents whose machines do not reach the vault work with a copy of its file. This module adds to the vault what they
     have signed there, such as handovers, approvals and proofs. The vault may have been in use meanwhile.

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: vault_migration
 short_description: Move a vault with everything in it to another one
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. Copies every object of O(source) to O(destination), compares all of them, and continues
     the event log there.

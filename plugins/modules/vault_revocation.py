@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: vault_revocation
 short_description: Revoke certificates at the PKI engine of a vault server
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only, and needs no private key of the certificates.
   - Certificates that this engine did not issue are reported and left alone, whatever their serial numbers.

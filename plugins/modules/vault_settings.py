@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: vault_settings
 short_description: Configure a vault server for the archive
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Runs on the controller only. Reads each setting, compares the given fields with what the server has, and writes
     those settings that differ.

@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: archivable
 short_description: Whether a key can be archived
-version_added: 0.1.0
+version_added: 1.0.0
 description:
   - Is true for keys that decrypt or agree on keys, and false for keys that sign, of unknown usage, of several usages,
     or of an algorithm that cannot have the usage.
