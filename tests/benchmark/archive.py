@@ -82,9 +82,3 @@ def _approval(agent: str, host: str, request: str) -> dict:
         "keyops_agent_signing_key": str(folder / "signing.key"),
         "keyops_approve_without_asking": True,
     }
-
-
-def install_library() -> None:
-    """What sealing needs on the hosts, from the hosts' own package source."""
-    for host in HOSTS:
-        on_host(host, "sudo apt-get update -qq && sudo apt-get install -y -qq python3-pycryptodome")

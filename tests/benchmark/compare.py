@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""This collection beside a loop over a module for one key, on the same three SSH hosts in the same run.
+"""The module ``private_key`` compared with a loop over ``openssl_privatekey``, and a recovery, on three SSH hosts.
 
-    python tests/benchmark/compare.py [--whole]
+    python tests/benchmark/compare.py
 
 The sides take turns, in every other round in the other order. Each of our plays has a ping play right before it, and is
 compared with that one: so what else the machine does at that time hits both. The table shows seconds of whole plays,
@@ -13,23 +13,20 @@ the median of the ratios to the ping play, and the ratio of the loop's median to
 
 from __future__ import annotations
 
-import argparse
 import json
 import os
 import subprocess
 import sys
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import archive
 import goals
-from measure import HOSTS, LOOP, OURS, PLAYS, Side, fresh_folder, on_host, play
+from measure import HOSTS, LOOP, OURS, PLAYS, Side, fresh_folder, install_library, on_host, play
 from table import HEAD, Row
 
 ROUNDS = 5
-#: Seconds for the loop over 200 keys, which takes minutes; longer with --whole.
-PATIENCE = 30.0
 MOST_TO_PING, LEAST_TO_LOOP = 1.5, 9.0
 FIRST, AGAIN = "first run", "re-run"
 
@@ -44,9 +41,6 @@ class Task:
     loop: dict | None = None
     rounds: int = ROUNDS
     loop_rounds: int = ROUNDS
-    patience: float | None = None
-    playbook: str = "private_key.yml"
-    variables: dict = field(default_factory=dict)
 
     def keys(self, side: Side, folder: str) -> list[dict]:
         """The option ``keys``, or the items of the loop."""
@@ -54,25 +48,17 @@ class Task:
         return [{"key": f"{folder}/{number}.key", **options} for number in range(self.count)]
 
 
-def tasks(whole: bool) -> list[Task]:
+def tasks() -> list[Task]:
     """What keys are made."""
     ec = {"usage": "key_agreement", "algorithm": "ec-p256"}
-    signing = {"usage": "signature", "algorithm": "ec-p256"}
     rsa = {"usage": "key_transport", "algorithm": "rsa-3072"}
     # The peer does not look at an EC key's size or an RSA key's curve: so no filter has to leave options out.
     loop_ec = {"type": "ECC", "curve": "secp256r1", "size": 3072}
     loop_rsa = {**loop_ec, "type": "RSA"}
     return [
         Task("20 EC P-256", 20, ec, loop_ec, rounds=7, loop_rounds=7),
-        Task(
-            "20 EC P-256, with signing register",
-            20,
-            signing,
-            playbook="private_key_registered.yml",
-            variables={"bench_vault": archive.VAULT},
-        ),
-        Task("200 EC P-256", 200, ec, loop_ec, loop_rounds=1, patience=None if whole else PATIENCE),
-        Task("8 RSA-3072", 8, rsa, loop_rsa, loop_rounds=ROUNDS if whole else 2),
+        Task("200 EC P-256", 200, ec),
+        Task("8 RSA-3072", 8, rsa, loop_rsa, loop_rounds=2),
     ]
 
 
@@ -101,58 +87,51 @@ class Comparison:
         folder = f"{self.base}/{task.name.replace(' ', '-').replace(',', '')}-{side.name}-{turn}"
         for host in HOSTS:
             on_host(host, f"mkdir -p -m 700 {folder}")
-        variables = {"bench_keys": task.keys(side, folder), **task.variables}
+        variables = {"bench_keys": task.keys(side, folder)}
         for again in (False, True):
             row = self.row(f"{task.name}, {side.name}, {AGAIN if again else FIRST}", task.count)
             if side is OURS:
-                self.beside_ping(row, PLAYS / task.playbook, variables, not again)
+                self.beside_ping(row, PLAYS / "private_key.yml", variables, not again)
                 row.loop = (
                     self.row(f"{task.name}, {LOOP.name}, {AGAIN if again else FIRST}", task.count)
                     if task.loop
                     else None
                 )
                 continue
-            played = play(LOOP, str(PLAYS / "loop.yml"), variables, not again, task.patience)
-            row.seconds.append(played.seconds)
-            row.stopped = not played.ended
-            if row.stopped:
-                time.sleep(2)  # what runs on the hosts ends
-                break
+            row.seconds.append(play(LOOP, str(PLAYS / "loop.yml"), variables, not again).seconds)
         return folder
 
-    def archive_keys(self, folder: str, groups: list[dict]) -> None:
-        """Archive the keys of a folder, first run and re-run; then host1 loses and recovers its own."""
+    def recover_keys(self, folder: str, groups: list[dict]) -> None:
+        """Archive the keys of a folder; then host1 loses and recovers its own."""
         places = [f"{folder}/{number}.key" for number in range(20)]
         variables = {
             "bench_keys": [{"key": key} for key in places],
             "bench_vault": archive.VAULT,
             "bench_groups": groups,
         }
-        for again in (False, True):
-            row = self.row(f"archive 20 EC P-256, {AGAIN if again else FIRST}", 20)
-            self.beside_ping(row, PLAYS / "archive.yml", variables, not again)
+        play(OURS, str(PLAYS / "archive.yml"), variables, changed=True)
         for step, seconds in archive.recover(HOSTS[0], self.base, places).items():
             self.row(f"recovery of 20 keys of one host: {step}", 20).seconds.append(seconds)
 
 
-def measure(whole: bool) -> Comparison:
+def measure() -> Comparison:
     """Everything, round by round."""
     base = f"{on_host(HOSTS[0], 'pwd')}/bench-{int(time.time())}"
     for host in HOSTS:
         on_host(host, f"mkdir -m 700 {base}")
     groups = archive.enrol()
-    archive.install_library()
+    install_library()
     archive.make_requester(base)
     comparison = Comparison(base)
-    for turn in range(max(task.rounds for task in tasks(whole))):
+    for turn in range(max(task.rounds for task in tasks())):
         print(f"round {turn + 1}, load {os.getloadavg()[0]:.1f}", file=sys.stderr, flush=True)
-        for task in tasks(whole):
+        for task in tasks():
             for side in (OURS, LOOP) if turn % 2 == 0 else (LOOP, OURS):
                 if turn >= (task.rounds if side is OURS else task.loop_rounds if task.loop else 0):
                     continue
                 folder = comparison.make_keys(task, side, turn)
                 if side is OURS and turn < ROUNDS and task.name == "20 EC P-256":
-                    comparison.archive_keys(folder, groups)
+                    comparison.recover_keys(folder, groups)
     return comparison
 
 
@@ -185,12 +164,9 @@ def tell_goals(rows: dict[str, Row]) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--whole", action="store_true", help="let the loop over 200 keys end, which takes minutes more")
-    arguments = parser.parse_args()
     fresh_folder()
     before, start = os.getloadavg()[0], time.monotonic()
-    comparison = measure(arguments.whole)
+    comparison = measure()
     print(
         f"\n{versions()}\nload before {before:.1f}, after {os.getloadavg()[0]:.1f}; {time.monotonic() - start:.0f} s\n"
     )

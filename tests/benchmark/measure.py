@@ -14,27 +14,32 @@ from __future__ import annotations
 import json
 import os
 import re
+import resource
 import shutil
-import signal
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 BUILD = CHECKOUT / ".build"
-FLEET = BUILD / "fleet-bench"
+FLEET = BUILD / f"fleet-{os.environ.get('KEYOPS_FLEET', 'bench')}"
 FOLDER = BUILD / "bench"
 PLAYS = CHECKOUT / "tests" / "benchmark" / "plays"
 HOSTS = ("host1", "host2", "host3")
 
 #: The same for both sides: one connection per host for the whole benchmark, modules through a pipe.
 _CONNECTION = {
+    "ANSIBLE_FORKS": "6",
     "ANSIBLE_PIPELINING": "true",
     "ANSIBLE_SSH_ARGS": "-C -o ControlMaster=auto -o ControlPersist=1800s",
     "ANSIBLE_STDOUT_CALLBACK": "default",
 }
+#: Ansible starts as it does for users: without the preloader and the callback that speed up the tests.
+_TESTS_ALONE = ("ANSIBLE_CALLBACK_PLUGINS", "KEYOPS_PRELOAD")
+_ENVIRONMENT = {name: value for name, value in os.environ.items() if name not in _TESTS_ALONE} | _CONNECTION
 #: The peer takes its collections from its own virtual environment.
 _OURS_ALONE = ("ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH", "VIRTUAL_ENV")
 
@@ -56,25 +61,29 @@ class Side:
         return re.findall(r"core (\S+?)\]", shown.stdout)[0]
 
 
-OURS = Side("ours", BUILD / "venv" / "bin", {**os.environ, **_CONNECTION})
+OURS = Side("ours", BUILD / "venv" / "bin", _ENVIRONMENT)
 LOOP = Side(
     "loop",
     BUILD / "venv-bench" / "bin",
-    {name: value for name, value in {**os.environ, **_CONNECTION}.items() if name not in _OURS_ALONE},
+    {name: value for name, value in _ENVIRONMENT.items() if name not in _OURS_ALONE},
 )
 
 
 @dataclass(frozen=True)
 class Played:
-    """A play that ended well: seconds, and what it printed. ``ended`` is False when its time was up."""
+    """A successful play: its wall time, the CPU time of ansible-playbook and its children, and its output."""
 
     seconds: float
+    cpu: float
     output: str
-    ended: bool = True
 
 
 def play(
-    side: Side, playbook: str, variables: dict | None = None, changed: bool | None = None, limit: float | None = None
+    side: Side,
+    playbook: str,
+    variables: dict | None = None,
+    changed: bool | None = None,
+    inventory: Sequence[Path] = (FLEET / "inventory.yml",),
 ) -> Played:
     """Run a playbook and measure it.
 
@@ -83,54 +92,59 @@ def play(
         playbook: path, or the full name of a playbook in a collection.
         variables: extra variables.
         changed: whether every host must report a change, or no host may; None for plays that are not judged.
-        limit: seconds after which it is stopped.
+        inventory: its sources.
 
     Raises:
         SystemExit: it failed, or did not do what it should.
     """
     file = FOLDER / "variables.json"
     file.write_text(json.dumps(variables or {}))
-    command = [side.programs / "ansible-playbook", "-i", FLEET / "inventory.yml", playbook, "-e", f"@{file}"]
+    command = [
+        side.programs / "ansible-playbook",
+        *(f"--inventory={path}" for path in inventory),
+        playbook,
+        "-e",
+        f"@{file}",
+    ]
     # A file, not a pipe: the process that keeps the connection open would keep the pipe open too.
     with (FOLDER / "play.log").open("w+") as log:
-        start = time.perf_counter()
-        process = subprocess.Popen(
-            command,
-            env=side.environment,
-            cwd=CHECKOUT,
-            stdin=subprocess.DEVNULL,
-            stdout=log,
-            stderr=log,
-            start_new_session=True,
+        start, before = time.perf_counter(), _read_cpu()
+        code = subprocess.call(
+            command, env=side.environment, cwd=CHECKOUT, stdin=subprocess.DEVNULL, stdout=log, stderr=log
         )
-        try:
-            code = process.wait(limit)
-        except subprocess.TimeoutExpired:
-            os.killpg(process.pid, signal.SIGTERM)
-            process.wait()
-            code = None
-        seconds = time.perf_counter() - start
+        seconds, cpu = time.perf_counter() - start, _read_cpu() - before
         log.seek(0)
         output = log.read()
-    if code is not None and (code or not _did(output, changed)):
-        sys.exit(f"...{output[-4000:]}\n{playbook} ended with {code}; changes that were expected: {changed}")
-    return Played(seconds, output, code is not None)
+    if code or not _did(output, changed):
+        sys.exit(f"...{output[-4000:]}\n{playbook} exited with {code}; changes that were expected: {changed}")
+    return Played(seconds, cpu, output)
+
+
+def _read_cpu() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 def _did(output: str, changed: bool | None) -> bool:
-    counts = [int(count) for count in re.findall(r"\bchanged=(\d+)", output)]
+    recap = re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+)", re.sub(r"\x1b\[[\d;]*m", "", output), re.MULTILINE)
+    counts = [int(count) for host, count in recap if not (changed and host == "localhost")]
     return bool(counts) and (changed is None or all(bool(count) is changed for count in counts))
 
 
-def on_host(host: str, command: str) -> str:
+def on_host(host: str, command: str, stdin: str = "") -> str:
     """What a command prints on a host."""
-    return subprocess.run(
-        ["ssh", "-F", FLEET / "ssh_config", host, command],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        check=True,
-    ).stdout.strip()
+    ssh = ["ssh", "-F", str(FLEET / "ssh_config"), host, command]
+    done = subprocess.run(ssh, input=stdin, capture_output=True, text=True, check=False)
+    if done.returncode:
+        sys.exit(f"{done.stderr}\n{host}: {command} exited with {done.returncode}")
+    return done.stdout.strip()
+
+
+def install_library() -> None:
+    """Install what sealing needs on the SSH hosts, from their own package source."""
+    install = "sudo apt-get update -qq && sudo apt-get install -y -qq python3-pycryptodome"
+    for host in HOSTS:
+        on_host(host, f"python3 -c 'import Cryptodome' || ({install})")
 
 
 def fresh_folder() -> None:

@@ -21,7 +21,6 @@ class Row:
         keys: how many keys per host, or 0.
         seconds: of each run.
         to_ping: of each run, its time by that of the ping play right before it.
-        stopped: it was stopped before its end, so its time is a lower bound.
         loop: the row of the loop that does the same.
     """
 
@@ -29,7 +28,6 @@ class Row:
     keys: int = 0
     seconds: list[float] = field(default_factory=list)
     to_ping: list[float] = field(default_factory=list)
-    stopped: bool = False
     loop: Row | None = None
 
     @property
@@ -50,9 +48,8 @@ class Row:
         return statistics.median(theirs) / statistics.median(self.seconds[: len(theirs)])
 
     def __str__(self) -> str:
-        more = ">" if self.stopped else ""
-        times = "".join(f"{more}{value:.2f}".rjust(8) for value in (min(self.seconds), self.median, max(self.seconds)))
+        times = "".join(f"{value:8.2f}" for value in (min(self.seconds), self.median, max(self.seconds)))
         ping = f"{self.pinged():.2f}" if self.to_ping else ""
-        loop = f"{'>' if self.loop.stopped else ''}{self.faster():.1f}" if self.loop and self.loop.seconds else ""
-        each = f"{self.median / self.keys * 1000:.0f}" if self.keys and not self.stopped else ""
+        loop = f"{self.faster():.1f}" if self.loop and self.loop.seconds else ""
+        each = f"{self.median / self.keys * 1000:.0f}" if self.keys else ""
         return f"{self.name:<50}{len(self.seconds):>5}{times}{ping:>8}{loop:>11}{each:>8}"

@@ -1,0 +1,117 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The hosts of the whole-job benchmark, their inventories, and the checks of what a run left on them."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+from measure import FLEET, FOLDER, HOSTS, on_host
+
+SSH = "ssh"
+#: Alternating: the first is archived, the second signs and is not. The second value is the peer's name for the usage.
+_USAGES = (("key_agreement", "keyAgreement"), ("authentication", "digitalSignature"))
+
+
+@dataclass(frozen=True)
+class Fleet:
+    """The SSH hosts (``ssh``), or a number of hosts with the connection ``local``."""
+
+    name: str
+
+    @property
+    def hosts(self) -> list[str]:
+        return list(HOSTS) if self.name == SSH else [f"host{number + 1}" for number in range(int(self.name))]
+
+    def __str__(self) -> str:
+        return f"{len(self.hosts)} {'SSH' if self.name == SSH else 'local'}"
+
+    def run(self, host: str, command: str, stdin: str = "") -> str:
+        """Run a shell command on a host, and return its output."""
+        if self.name == SSH:
+            return on_host(host, command, stdin)
+        return subprocess.run(["sh", "-c", command], input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def write_inventory(self, folder: Path, variables: dict) -> list[Path]:
+        """Write an inventory in which all hosts have these variables, and return its sources."""
+        file = folder / "inventory.json"
+        if self.name != SSH:
+            variables = {**variables, "ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+        file.write_text(json.dumps({"fleet": {"hosts": {host: {} for host in self.hosts}, "vars": variables}}))
+        return [FLEET / "inventory.yml", file] if self.name == SSH else [file]
+
+
+class Job:
+    """Keys, CSRs and certificates for a fleet, in new directories on the controller and on each host."""
+
+    def __init__(self, fleet: Fleet, keys: int, ca: Path) -> None:
+        self.fleet, self.keys, self._ca = fleet, keys, ca
+        self.folder = Path(tempfile.mkdtemp(dir=FOLDER, prefix="job-"))
+        parent = on_host(HOSTS[0], "pwd") if fleet.name == SSH else FOLDER
+        self._base = f"{parent}/{self.folder.name}"
+        self._directory = f"{self._base}/{{{{ inventory_hostname }}}}"
+        self._sample = sorted({fleet.hosts[0], fleet.hosts[len(fleet.hosts) // 2], fleet.hosts[-1]})
+        for host in fleet.hosts:
+            fleet.run(host, f"umask 077 && mkdir -p {self._base}/{host}")
+
+    def write_our_inventory(self, vault: dict, groups: list[dict]) -> list[Path]:
+        """The inventory for ``provision`` and ``rotate``. The CA stays on the controller."""
+        keys = [
+            {
+                "key": f"{path}.key",
+                "usage": usage,
+                "algorithm": "ec-p256",
+                "request": {"path": f"{path}.csr", "subject": f"CN={name}", "subject_alt_name": [f"DNS:{name}"]},
+            }
+            for path, name, (usage, _key_usage) in self._list_keys()
+        ]
+        ca = {"key": f"{self._ca}/ca.key", "certificate": f"{self._ca}/ca.pem", "days": 90}
+        variables = {
+            "keyops_strict": True,
+            "keyops_keys": keys,
+            "keyops_issuer": {"authority": {**ca, "records": f"{self.folder}/ca-records"}},
+            "keyops_vault": vault,
+            "keyops_recovery_groups": groups,
+            "keyops_state_dir": f"{self._directory}/state",
+        }
+        return self.fleet.write_inventory(self.folder, variables)
+
+    def write_peer_inventory(self) -> list[Path]:
+        """The inventory for ``plays/peer.yml``. The peer signs on the host, so each host gets a copy of the CA."""
+        for host in self.fleet.hosts:
+            for file in ("ca.key", "ca.pem"):
+                self.fleet.run(host, f"umask 077 && cat >{self._base}/{host}/{file}", (self._ca / file).read_text())
+        keys = [{"path": path, "name": name, "key_usage": usages[1]} for path, name, usages in self._list_keys()]
+        return self.fleet.write_inventory(self.folder, {"bench_keys": keys, "bench_ca": f"{self._directory}/ca"})
+
+    def verify(self) -> None:
+        """On the first, middle and last host: each CSR and certificate matches its key, and the chain verifies."""
+        script = f"""set -e
+            for name in $(seq -f key%g {self.keys}); do
+                public="$(openssl pkey -in $name.key -pubout)"
+                test "$public" = "$(openssl req -in $name.csr -noout -pubkey)"
+                test "$public" = "$(openssl x509 -in $name.pem -noout -pubkey)"
+                openssl verify -no-CApath -no-CAstore -CAfile ../root.pem $name.pem
+            done"""
+        for host in self._sample:
+            root = (self._ca / "ca.pem").read_text()
+            self.fleet.run(host, f"cd {self._base}/{host} || exit; cat >../root.pem; {script}", root)
+
+    def hash_files(self) -> list[str]:
+        """Digests of the keys, CSRs and certificates on the same hosts."""
+        files = "key*.key key*.csr key*.pem"
+        return [self.fleet.run(host, f"cd {self._base}/{host} && sha256sum {files}") for host in self._sample]
+
+    def _list_keys(self) -> list[tuple[str, str, tuple[str, str]]]:
+        names = [f"key{number + 1}" for number in range(self.keys)]
+        return [
+            (f"{self._directory}/{name}", f"{name}.{{{{ inventory_hostname }}}}.example.com", _USAGES[number % 2])
+            for number, name in enumerate(names)
+        ]
