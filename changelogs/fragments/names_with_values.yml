@@ -1,3 +1,0 @@
----
-security_fixes:
-  - "An option written without a space, such as ``{token:abc}``, no longer shows its value in the error message."
