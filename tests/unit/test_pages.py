@@ -13,8 +13,10 @@ from pathlib import Path
 
 import page_tables
 import pytest
+import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 #: Every file of the project, as Git knows it: new ones too, and nothing that was built.
@@ -36,11 +38,26 @@ _COMMENT = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
 _SOURCE = re.compile(r"(?<![\w*/.<>{}$-])(?!(?:[\w.-]+/)*NAME\.)(?:[\w.-]+/)*[\w-]+\.(?:py|pl|j2|css|js)\b(?![\w/])")
 
 
-@pytest.mark.parametrize("page", sorted({page for page, dummy_name in page_tables.TABLES}))
+@pytest.mark.parametrize("page", page_tables.PAGES)
 def test_tables_are_those_of_the_code(page: str) -> None:
-    text = (CHECKOUT / "docs" / "reference" / page).read_text()
+    text = (CHECKOUT / page).read_text()
     remedy = "run tests/tools/with-env python tests/lib/page_tables.py"
     assert page_tables.updated(page, text) == text, remedy
+
+
+@pytest.mark.parametrize("role", page_tables.ROLES)
+def test_the_example_of_a_role_sets_its_required_variables_and_no_unknown_ones(role: str) -> None:
+    example = (CHECKOUT / "roles" / role / "README.md").read_text().split("```yaml\n")[1].split("```")[0]
+    (play,) = yaml.safe_load(example)
+    options = page_tables.entry_points(role)["main"]["options"]
+    assert f"keyops.lifecycle.{role}" in play["roles"]
+    assert {name for name in options if options[name].get("required")} <= set(play.get("vars", {})) <= set(options)
+
+
+def test_the_list_of_playbooks_names_variables_that_users_can_set() -> None:
+    named = set(re.findall(r"\bkeyops_\w+", (CHECKOUT / "docs/reference/playbooks.md").read_text()))
+    assert len(named) > 50
+    assert named - variable_names.list_settable() == set()
 
 
 def test_every_refusal_of_a_key_is_in_the_table() -> None:
@@ -100,7 +117,8 @@ def test_every_module_role_and_playbook_has_its_row() -> None:
     modules, playbooks = (
         (CHECKOUT / "docs" / "reference" / name).read_text() for name in ("modules.md", "playbooks.md")
     )
-    names = [path.stem for path in FILES if path.parent == CHECKOUT / "plugins" / "modules" and path.stem != "__init__"]
+    kinds = [CHECKOUT / "plugins" / kind for kind in ("modules", "filter", "test", "lookup", "callback")]
+    names = [path.stem for path in FILES if path.parent in kinds and path.stem != "__init__"]
     names += {path.relative_to(CHECKOUT).parts[1] for path in FILES if path.is_relative_to(CHECKOUT / "roles")}
     assert [name for name in names if f"`{name}`" not in modules] == []
     names = [path.stem for path in FILES if path.parent == CHECKOUT / "playbooks"]
