@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
-# Everything that is made lies below .build/; nothing lands in the home folder.
+# All output goes to .build/; nothing is written to the home directory.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -31,11 +31,11 @@ collection:
 	@ln -sfn ../../../.. $(collections)/lifecycle
 
 .PHONY: setup
-setup: collection ## Make the development environment below .build/
+setup: collection ## Create the development environment in .build/
 	@tests/tools/venv $(build)/venv dev
 
 .PHONY: demo
-demo: collection ## Play the whole story on this machine, as an ordinary user (PYTHON=3.13: with the ansible-core for that)
+demo: collection ## Generate, archive, lose and recover a key on this machine, without root (PYTHON=3.13 selects the Python)
 	@tests/tools/venv $(build)/venv-demo run $(PYTHON)
 	$(step) "demo: generate, archive, lose, recover"
 	@KEYOPS_VENV=$(build)/venv-demo $(run) demo/run
@@ -51,6 +51,16 @@ agent: ## Build the wheel of keyops-agent in .build/dist/, and install it in an 
 dist: setup agent ## Build the collection and the wheel of keyops-agent in .build/dist/
 	@$(run) tests/tools/check_tarball $(build)/dist
 	@ls -1 $(build)/dist/*.tar.gz $(build)/dist/*.whl
+
+.PHONY: changelog
+changelog: setup ## Move the fragments into the changelog, as the release that galaxy.yml names
+	@$(run) antsibull-changelog release --reload-plugins
+
+.PHONY: docs
+docs: ## Build the documentation site in .build/docs/html/
+	@tests/tools/venv $(build)/venv-docs docs
+	$(step) "documentation site"
+	@KEYOPS_VENV=$(build)/venv-docs $(run) tests/tools/stage docs tests/tools/site/build
 
 .PHONY: check
 check: setup ## Run the quick static checks, and the unit tests of what changed since origin/main
@@ -120,16 +130,29 @@ unit: newest-environment ## Run the unit tests on the newest platform
 	@$(newest) tests/tools/stage unit $(warm) pytest -n 2 tests/unit $(on_newest)
 
 .PHONY: unit-host
-unit-host: collection ## Run those of the host's half on the oldest platform
+unit-host: collection ## Run the unit tests of the code for hosts on the oldest platform
 	@tests/tools/venv $(build)/venv-host host 3.9
 	$(step) "unit tests of the host's half: oldest Python and libraries"
 	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest tests/unit/plugins/module_utils tests/unit/test_vectors.py
 
 .PHONY: story
-story: collection ## Play the demo's story on the oldest ansible-core
+story: collection ## Run the demo on the oldest ansible-core
 	@tests/tools/venv $(build)/venv-oldest oldest 3.10
 	$(step) "the demo's story: oldest ansible-core"
 	@KEYOPS_VENV=$(build)/venv-oldest $(run) tests/tools/stage story demo/run
+
+# 2.17 does not run on Python 3.13, and 2.22 requires it.
+core_python = $(if $(filter 2.17,$(ANSIBLE_CORE)),3.12,3.13)
+core_venv = $(build)/venv-core-$(ANSIBLE_CORE)
+
+.PHONY: core
+core: collection ## Run the demo and ansible-test sanity on the latest release of one ansible-core (ANSIBLE_CORE=2.18)
+	$(if $(ANSIBLE_CORE),,$(error Name a version, as in: make core ANSIBLE_CORE=2.18))
+	@tests/tools/venv $(core_venv) run $(core_python)
+	@$(run) $(build)/uv/bin/python -m pip --python $(core_venv) install --quiet --upgrade 'ansible-core==$(ANSIBLE_CORE).*'
+	$(step) "demo and sanity: ansible-core $(ANSIBLE_CORE)"
+	@KEYOPS_VENV=$(core_venv) $(run) tests/tools/stage core demo/run
+	@KEYOPS_VENV=$(core_venv) $(run) tests/tools/lint sanity
 
 .PHONY: molecule-default
 molecule-default: newest-environment ## Run the roles on this machine, without root, on the newest ansible-core
@@ -169,7 +192,7 @@ hashicorp: vault-servers ## Test privileges, logins, faults, migration and the P
 		tests/integration/test_openbao_{contract,privileges,login,faults,migrate}.py tests/integration/test_certificates.py
 
 .PHONY: leak-hunt
-leak-hunt: setup ## Search everything that a whole story leaves behind for its secrets (root)
+leak-hunt: setup ## Search everything that a full key lifecycle leaves behind for secrets (root)
 	$(step) "leak hunt: a whole story, and a search of all that it leaves behind"
 	@$(run) tests/tools/stage leak-hunt pytest tests/integration/test_leak_hunt.py
 
@@ -184,7 +207,7 @@ molecule-estate: setup ## Adopt, audit and rotate the keys of nginx, haproxy and
 	@$(run) tests/tools/stage molecule-estate $(warm) molecule test --scenario-name estate
 
 .PHONY: molecule-data-recovery
-molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host, with 1,000 mails (root)
+molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host, with 1,000 messages (root)
 	$(step) "molecule: data_recovery (two SSH hosts, 1,000 mails under three generations of keys)"
 	@$(run) tests/tools/stage molecule-data_recovery $(warm) molecule test --scenario-name data_recovery
 

@@ -1,7 +1,10 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
 ---
-requires_ansible: ">=2.17.0,<2.23.0"  # outside of it Ansible warns once and goes on
+requires_ansible: ">=2.17.0,<2.23.0"  # outside this range, Ansible warns and continues
 
-# Names of an earlier release: these modules take keys in files and on tokens alike.
+# Names from a pre-release: these modules now handle keys in files and on tokens.
 plugin_routing:
   modules: &on_token
     private_key_on_token:

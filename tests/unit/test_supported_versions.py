@@ -88,3 +88,15 @@ def test_an_ansible_core_that_needs_a_newer_python_gets_it(tmp_path: Path) -> No
         "".join(f"ansible-core=={version} ; python_full_version {text} \\\n" for version, text in ranges.items())
     )
     assert newest_environment(tmp_path) == "3.15"
+
+
+def test_hosted_ci_runs_every_supported_ansible_core() -> None:
+    oldest, newest = (int(version.removeprefix("2.")) for version in TABLE["ansible-core"])
+    jobs = yaml.safe_load((CHECKOUT / ".github/workflows/ci.yml").read_text())["jobs"]
+    assert jobs["sanity"]["strategy"]["matrix"]["ansible-core"] == [f"2.{minor}" for minor in range(oldest, newest + 1)]
+
+
+def test_collection_wheel_and_changelog_have_one_version() -> None:
+    version = yaml.safe_load((CHECKOUT / "galaxy.yml").read_text())["version"]
+    assert f'\nversion = "{version}"\n' in (CHECKOUT / "pyproject.toml").read_text()
+    assert f"\nv{version}\n" in (CHECKOUT / "CHANGELOG.rst").read_text()

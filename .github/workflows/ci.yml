@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+name: CI
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+    tags: ["*"]
+  schedule:
+    - cron: "23 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        targets: [test, lint, dist docs]
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: ${{ matrix.targets }}
+
+  sanity:
+    strategy:
+      fail-fast: false
+      matrix:
+        ansible-core: ["2.17", "2.18", "2.19", "2.20", "2.21", "2.22"]
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: core ANSIBLE_CORE=${{ matrix.ansible-core }}
+
+  weekly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        targets: [newest, soak]
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: ${{ matrix.targets }}

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+name: make
+
+on:
+  workflow_call:
+    inputs:
+      arguments:
+        description: Targets and variables for make
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: make ${{ inputs.arguments }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    container:
+      image: debian:12
+      # The SSH test hosts require network namespaces and overlay mounts.
+      options: --privileged --init --shm-size 8g
+    steps:
+      - name: Install what the actions require
+        run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates git
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install the system packages
+        run: |
+          git config --global --add safe.directory "$PWD"
+          tests/tools/system-packages
+      - name: Run make
+        env:
+          ARGUMENTS: ${{ inputs.arguments }}
+        run: echo "$ARGUMENTS" | xargs make
+      - name: Keep the release files, the site and the logs of failed stages
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ inputs.arguments }}
+          path: |
+            .build/dist
+            .build/docs/html
+            .build/failed
+          include-hidden-files: true
+          if-no-files-found: ignore

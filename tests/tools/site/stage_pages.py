@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Adapt the Markdown pages in a copy of the repository to Sphinx.
+
+README.md becomes the landing page and gets the navigation. A link to a directory leads to its README.md, which is
+generated if there is none. Links to other files become downloads, which MyST handles by itself.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from pathlib import Path
+
+#: A code block, which stays as it is, or the path of a relative link.
+_LINK = re.compile(r"```.*?```|(?<=\]\()(?P<path>[^)\s#:]+)(?=[)#])", re.DOTALL)
+
+
+def index_page(directory: Path) -> Path:
+    page = directory / "README.md"
+    if not page.exists():
+        title = "Design decisions" if directory.name == "adr" else directory.name
+        files = sorted(path.name for path in directory.iterdir() if path.is_file())
+        links = (f"- [{'' if name.endswith('.md') else name}]({name})\n" for name in files)
+        page.write_text(f"# {title}\n\n{''.join(links)}")
+    return page
+
+
+def relink(page: Path, root: Path) -> str:
+    def replace(match: re.Match[str]) -> str:
+        if not match["path"]:
+            return match[0]
+        target = (page.parent / match["path"]).resolve()
+        if target.is_dir():
+            target = index_page(target)
+        return os.path.relpath(root / "index.md" if target == root / "README.md" else target, page.parent)
+
+    return _LINK.sub(replace, page.read_text())
+
+
+def append(page: Path, text: str) -> None:
+    page.write_text(page.read_text() + text)
+
+
+def main(root: Path) -> None:
+    for page in sorted(root.rglob("*.md")):
+        page.write_text(relink(page, root))
+    append(index_page(root / "docs" / "adr"), "\n```{toctree}\n:hidden:\n:glob:\n\n*\n```\n")
+    append(root / "README.md", Path(__file__).with_name("navigation.md.in").read_text())
+    (root / "README.md").rename(root / "index.md")
+    # These are reached by links only.
+    for page in root.rglob("README.md"):
+        if page.parent not in (root / "docs", root / "docs" / "adr"):
+            page.write_text(f"---\norphan: true\n---\n{page.read_text()}")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]).resolve())
