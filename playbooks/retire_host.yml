@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/how-to/stolen-key.md):
+# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/reference/compromise.md):
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
 # Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoked_by_hand, keyops_officer_vault.
 - name: Retire a host

@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Runs the commands of a page in one shell, and answers its prompts as the reader would."""
+
+from __future__ import annotations
+
+import os
+import pty
+import re
+import secrets
+import select
+import subprocess
+from pathlib import Path
+
+_PROMPT = re.compile(r"(?im)^(code from|.*passphrase|.*again)[^\n]*: \Z")
+_CODE = re.compile(r"(?:\d{6}[ -]){7}\d{6}")
+_REQUEST_ID = re.compile(r"Request ID: +([0-9a-f]{64})")
+_STATUS = re.compile(r"@status (\d+)@\r\n")
+#: A block that follows ``<!-- fails -->`` must fail in its last command.
+_BLOCK = re.compile(r"(<!-- fails -->\n)?```(?:sh|console)\n(.*?)```", re.DOTALL)
+_PATIENCE = 600
+
+
+class Shell:
+    """A bash with a terminal of its own. ``transcript`` is everything that it has printed."""
+
+    def __init__(self, directory: Path, environment: dict[str, str]) -> None:
+        self.transcript, self._passphrase = "", secrets.token_hex(12)
+        self._terminal, inner = pty.openpty()
+        commands, self._commands = os.pipe()
+        self._process = subprocess.Popen(
+            ["setsid", "--ctty", "bash", f"/dev/fd/{commands}"],
+            cwd=directory,
+            env=environment,
+            stdin=inner,
+            stdout=inner,
+            stderr=inner,
+            pass_fds=[commands],
+        )
+        os.close(inner)
+        os.close(commands)
+        # The loop of a block must not hide a command that fails in it.
+        self.run("trap 'failed=$((failed + 1))' ERR")
+
+    def close(self) -> None:
+        os.close(self._commands)
+        os.close(self._terminal)
+        self._process.wait(timeout=_PATIENCE)
+
+    def follow(self, text: str) -> str:
+        """Run every block of commands in this part of a page; returns their output."""
+        blocks = _BLOCK.findall(text)
+        assert blocks, text
+        return "".join(self.run(commands, fails=bool(mark)) for mark, commands in blocks)
+
+    def run(self, commands: str, fails: bool = False) -> str:
+        if "REQUEST_ID" in commands:
+            commands = commands.replace("REQUEST_ID", _REQUEST_ID.findall(self.transcript)[-1])
+        os.write(self._commands, f'failed=0\n{commands}\necho "@status $failed$(($? != 0))@"\n'.encode())
+        output = ""
+        while not (status := _STATUS.search(output)):
+            assert select.select([self._terminal], [], [], _PATIENCE)[0], output
+            output += os.read(self._terminal, 1 << 16).decode(errors="replace")
+            if prompt := _PROMPT.search(output):
+                is_code = prompt[1].lower() == "code from"
+                answer = self._find_code() if is_code else self._passphrase
+                os.write(self._terminal, f"{answer}\n".encode())
+        self.transcript += output
+        assert status[1] == ("11" if fails else "00"), f"{commands}\n{output[-6000:]}"
+        return output
+
+    def _find_code(self) -> str:
+        """The code that the latest recovery request showed."""
+        return _CODE.findall(self.transcript[self.transcript.rindex("Request ID:") :])[0]
