@@ -49,7 +49,7 @@ def play(site: Path, name: str, **variables: object) -> str:
 
 def write_inventory(site: Path) -> None:
     text = re.findall(r"```yaml\n(all:.*?)```", (CHECKOUT / "README.md").read_text(), re.S)[0]
-    readme = yaml.safe_load(re.sub("/etc/keyops|{{ inventory_dir }}/vault", f"{site}/keys", text))["all"]
+    readme = yaml.safe_load(re.sub("/etc/keyops|{{ lookup.*/fleet/vault", f"{site}/keys", text))["all"]
     variables = {**readme["vars"], **readme["hosts"]["mail1"], "keyops_state_dir": f"{site}/receipts"}
     variables["keyops_issuer"] = {"authority": {"key": f"{site}/ca.key", "certificate": f"{site}/ca.pem", "days": 9}}
     variables["keyops_requester_key"] = f"{site}/keys/requester.key"

@@ -40,7 +40,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Path:
             (clone / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(CHECKOUT / name, clone / name)
     git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
-    for command in (["init"], ["add", "."], ["commit", "--message=Test"]):
+    for command in (["init", "--initial-branch=main"], ["add", "."], ["commit", "--message=Test"]):
         subprocess.run([*git, *command], cwd=clone, check=True, stdout=subprocess.DEVNULL)
     return clone
 

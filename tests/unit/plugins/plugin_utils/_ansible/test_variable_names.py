@@ -50,7 +50,7 @@ def find_assigned(part: object) -> Iterator[str]:
 
 
 def test_roles_and_playbooks_set_no_public_name_that_is_undocumented() -> None:
-    pages = (ROOT / "README.md", *ROOT.glob("docs/*.md"), *ROOT.glob("roles/*/meta/argument_specs.yml"))
+    pages = (ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("roles/*/meta/argument_specs.yml"))
     offered = {name for path in pages for name in re.findall(r"\bkeyops_\w+", path.read_text())}
     files = (*ROOT.glob("roles/*/*/*.yml"), *ROOT.glob("playbooks/**/*.yml"))
     public = {name for path in files for name in made_by(path) if name.startswith("keyops_")}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sealed folders, judged by the commands of docs/reference/recovery-cases.md (openssl, sha256sum) and by the product."""
+"""Sealed directories, verified by the commands of docs/reference/recovery-cases.md and by the product."""
 
 from __future__ import annotations
 
