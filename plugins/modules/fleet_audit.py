@@ -23,6 +23,7 @@ options:
     description:
       - By inventory name, what M(keyops.lifecycle.private_key_info) returned, with
         O(keyops.lifecycle.private_key_info#module:search). A host with a failed result, or without one, is a finding.
+      - For a large fleet, set O(keyops.lifecycle.private_key_info#module:spool). A spooled result can be audited once.
       - Either this or O(gathered_as) is needed.
     type: dict
   gathered_as:
@@ -165,6 +166,7 @@ EXAMPLES = r"""
   keyops.lifecycle.private_key_info:
     search:
       paths: [/etc, /srv]
+    spool: true
   register: seen
   ignore_unreachable: true
   failed_when: false # a host that fails is a finding, KL026

@@ -159,6 +159,16 @@ options:
     type: list
     elements: path
     default: []
+  spool:
+    description:
+      - Whether to store the rows in a temporary file on the controller for M(keyops.lifecycle.fleet_audit), instead of
+        returning them. Registered rows of a large fleet need gigabytes of memory.
+      - Of the return values, only RV(searched) and RV(spool_id) remain. Pass the whole result to
+        M(keyops.lifecycle.fleet_audit) in the same run, which reads the file once and removes it.
+      - The file has mode 0600 and is in Ansible's local temporary directory, which Ansible removes on exit. It is also
+        written in check mode.
+    type: bool
+    default: false
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -725,6 +735,10 @@ not_looked_at:
   returned: always
   type: list
   elements: str
+spool_id:
+  description: Identifies the file with the rows.
+  returned: with O(spool)
+  type: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -768,6 +782,7 @@ ARGUMENT_SPEC = {
         "options": _options.TOKEN,
     },
     "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},
+    "spool": {"type": "bool", "default": False},
 }
 
 

@@ -100,7 +100,9 @@ def _report(folder: str) -> tuple[float, float]:
     clock.tell("reading the outcome")
     size = len(render_page(built, [], "benchmark"))
     clock.tell(f"the page ({size / 1e6:.1f} MB, with the first rows)")
-    audit_files.make_json_file(f"{folder}/audit.sarif", build_sarif(built, iter))
+    audit_files.write_files(
+        [audit_files.make_streamed_json_file(f"{folder}/audit.sarif", lambda: build_sarif(built, iter))]
+    )
     render_metrics(built)
     clock.tell("SARIF and metrics")
     return clock.finish()

@@ -26,9 +26,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool, typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     CertificateSeen,
@@ -53,6 +53,7 @@ def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tupl
 
     Args:
         gathered: inventory name to the result of private_key_info; None or a failed result where there is none.
+            Spooled rows are loaded for one host at a time.
         declared: inventory name to the host's ``keyops_keys``.
     """
     return _add_elsewhere([_check_host(str(name), gathered[name], declared.get(name)) for name in sorted(gathered)])
@@ -99,6 +100,10 @@ def _identify_content(certificate: CertificateSeen) -> tuple:
 
 
 def _check_host(name: str, result: Any, declared: Any) -> HostSeen:
+    try:
+        result = spool.take(result)
+    except FileError as error:
+        return HostSeen(name, problem=str(error))
     problem = explain_failure(result)
     if problem is None and not isinstance(result.get("results"), (list, tuple)):
         problem = _NO_FACTS

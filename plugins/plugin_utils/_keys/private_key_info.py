@@ -6,6 +6,8 @@
 
 A host bounds its search itself, and a host may lie. So the rows are counted again here, before a play keeps them.
 What is beyond is left out and told, and the search counts as one that was cut short: the audit makes a finding of it.
+
+With ``spool``, the rows go to a file on the controller instead of into the result (_ansible/spool.py).
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
 #: Rows of each kind where nothing is searched: the default of search.max_results.
@@ -25,9 +28,9 @@ _RECEIPTS, _PUBLIC_KEYS = 4, 3
 
 def run(task: ControllerTask) -> dict:
     """The module's result with no more rows than it may have."""
-    result = dict(task.call(None).raw)
-    omissions = []
-    for name, most in _list_bounds(task.params):
+    result = dict(task.call(None, spool=None).raw)
+    bounds, omissions = dict(_list_bounds(task.params)), []
+    for name, most in bounds.items():
         rows = result.get(name)
         if isinstance(rows, (list, dict)) and len(rows) > most:
             result[name] = dict(islice(rows.items(), most)) if isinstance(rows, dict) else rows[:most]
@@ -36,7 +39,7 @@ def run(task: ControllerTask) -> dict:
         before, searched = result.get("not_looked_at"), result.get("searched")
         result["not_looked_at"] = [*omissions, *(before if isinstance(before, list) else ())]
         result["searched"] = {**(searched if isinstance(searched, Mapping) else {}), "complete": False}
-    return result
+    return spool.store(result, bounds) if task.params.get("spool") else result
 
 
 def _list_bounds(params: Mapping[str, Any]) -> Iterator[tuple[str, int]]:

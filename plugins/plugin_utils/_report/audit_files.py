@@ -11,10 +11,10 @@
 
 from __future__ import annotations
 
-import io
 import itertools
 import json
 import os
+import stat
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -109,9 +109,8 @@ def make_outcome_files(folder: str, outcome: Mapping, heads: KeptHeads | None) -
     """The files that an audit keeps. Without ``heads`` (no vault), the kept head stays."""
     short = {name: outcome[name] for name in ("time", "summary", "limit") if name in outcome}
     name = outcome["time"].replace(":", "")
-    # Written as it is made: its text would take as much memory as what it says.
     files = [
-        NewFile(f"{folder}/{OUTCOME}", b"", more=_encode_json(outcome)),
+        make_streamed_json_file(f"{folder}/{OUTCOME}", lambda: outcome),
         make_json_file(f"{folder}/{HISTORY}/{name}.json", short),
     ]
     if heads and heads.last:
@@ -129,9 +128,20 @@ def make_text_file(path: str, text: str, mode: int = 0o600) -> NewFile:
 
 def make_json_file(path: str, value: object) -> NewFile:
     """A file of JSON."""
-    content = io.BytesIO()  # whose content is handed out without a copy
-    content.writelines(_encode_json(value))
-    return NewFile(path, content.getvalue())
+    return NewFile(path, b"".join(_encode_json(value)))
+
+
+def make_streamed_json_file(path: str, build: Callable[[], object]) -> NewFile:
+    """A file of JSON whose text is never in memory as a whole. ``build`` is called to compare it, and to write it."""
+    return NewFile(path, b"", more=_StreamedJson(build))
+
+
+@dataclass(frozen=True)
+class _StreamedJson:
+    build: Callable[[], object]
+
+    def __iter__(self) -> Iterator[bytes]:
+        return _encode_json(self.build())
 
 
 def _encode_json(value: object) -> Iterator[bytes]:
@@ -197,8 +207,17 @@ def write_files(files: Sequence[NewFile]) -> None:
 
 
 def _differs(file: NewFile) -> bool:
-    existing = _files.read_existing(file.path, _OUTCOME_LIMIT)
-    return existing is None or existing.content != file.content or existing.mode != file.mode
+    if os.path.islink(file.path) or not os.path.isfile(file.path):
+        return _files.read_existing(file.path) is None  # raises unless the file is missing
+    try:
+        with open(file.path, "rb") as existing:
+            return (
+                stat.S_IMODE(os.fstat(existing.fileno()).st_mode) != file.mode
+                or any(existing.read(len(piece)) != piece for piece in itertools.chain([file.content], file.more))
+                or existing.read(1) != b""
+            )
+    except OSError as error:
+        raise FileError(f"{file.path}: {error.strerror}; find out who changed its mode or owner") from error
 
 
 def _make_row(head: Head) -> dict:
@@ -212,10 +231,20 @@ def _read(path: str, form: Callable[[Any], _Read], remedy: str, limit: int = _SM
     try:
         text = existing.content.decode(json.detect_encoding(existing.content), "surrogatepass")
         del existing  # otherwise a large outcome is there twice, beside what is made of it
-        return form(json.loads(text))
+        return form(_parse_json(text))
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError, FormatError) as error:
         fault = "it is no JSON" if isinstance(error, ValueError) else "its JSON is not what an audit writes"
         raise FileError(f"{path}: this is not the file that an audit kept there ({fault}); {remedy}") from error
+
+
+def _parse_json(text: str) -> Any:
+    """As ``json.loads``, but equal strings are one object: rows repeat their host, path, title and remedy."""
+    share = {"": ""}.setdefault
+
+    def read_object(members: list[tuple[str, Any]]) -> dict:
+        return {name: share(value, value) if isinstance(value, str) else value for name, value in members}
+
+    return json.loads(text, object_pairs_hook=read_object)
 
 
 def _read_outcome(value: Any) -> dict:

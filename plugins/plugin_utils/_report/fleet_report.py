@@ -39,11 +39,11 @@ def run(task: ControllerTask) -> dict:
     history = audit_files.read_history(source)
     wanted = [
         audit_files.make_text_file(f"{target}/report.html", render_page(outcome, history, params["title"])),
-        audit_files.make_json_file(f"{target}/audit.sarif", build_sarif(outcome, iter)),
+        audit_files.make_streamed_json_file(f"{target}/audit.sarif", lambda: build_sarif(outcome, iter)),
         audit_files.make_text_file(metrics_file, render_metrics(outcome), _METRICS_MODE),
     ]
     if os.path.realpath(target) != os.path.realpath(source):
-        wanted.append(audit_files.make_json_file(f"{target}/{audit_files.OUTCOME}", outcome))
+        wanted.append(audit_files.make_streamed_json_file(f"{target}/{audit_files.OUTCOME}", lambda: outcome))
     changed = audit_files.list_differing(wanted)
     if changed and not task.check_mode:
         audit_files.make_folder(target)

@@ -9,6 +9,7 @@
     search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
     tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+    spool: true
   register: __keyops_audit_gathered
   ignore_unreachable: true
   failed_when: false

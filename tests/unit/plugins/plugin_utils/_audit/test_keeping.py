@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import fleet_report
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files, fleet_report
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 
@@ -201,6 +201,28 @@ def test_a_report_is_written_once(keep, folder, tmp_path) -> None:
     (tmp_path / "out" / "report.html").chmod(0o644)
     assert _report(folder, **elsewhere)["changed"] and not _report(folder, **elsewhere)["changed"]
     assert sorted(path.name for path in (tmp_path / "out").iterdir()) == ["audit.json", "audit.sarif", "report.html"]
+
+
+@pytest.mark.parametrize("damage", [lambda text: text[:-2], lambda text: text + " ", str.upper])
+def test_a_streamed_file_that_differs_is_written_whole(keep, folder, damage: Callable[[str], str]) -> None:
+    keep()
+    _report(folder)
+    whole = (folder / "audit.sarif").read_text()
+    (folder / "audit.sarif").write_text(damage(whole))
+    assert _report(folder)["changed"] and (folder / "audit.sarif").read_text() == whole
+
+
+def test_a_link_is_no_report(keep, folder) -> None:
+    keep()
+    (folder / "audit.sarif").symlink_to(folder / "audit.json")
+    with pytest.raises(FileError):
+        _report(folder)
+
+
+def test_the_report_holds_repeated_strings_once(audit, folder) -> None:
+    audit({"web1": None, "web2": None}, outcome_dir=str(folder))
+    first, second = audit_files.read_outcome(str(folder))["findings"]
+    assert first["remedy"] is second["remedy"]
 
 
 @pytest.mark.parametrize("broken", ["", "[]", "{}", '{"time": "x"}', '{"time": "2026-01-01T00:00:00Z", "summary": {}}'])

@@ -17,7 +17,7 @@ _ASKED = {"search": {"max_results": 10}, "keys": [{"key": "/k"}], "tokens": []}
 
 def _look(params: dict, **sent: object) -> dict:
     reply = HostReply(False, [], None, {"results": [], **sent})
-    return private_key_info.run(ControllerTask(params, None, False, "h", "ops", lambda *_more: reply))
+    return private_key_info.run(ControllerTask(params, None, False, "h", "ops", lambda *_more, **_changed: reply))
 
 
 @pytest.mark.parametrize(
