@@ -22,8 +22,6 @@ import secrets
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ansible import constants as C
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 
 _ID = "spool_id"
@@ -74,4 +72,7 @@ def take(result: Any) -> Any:
 
 
 def _locate(spool_id: str) -> str:
+    # Not at the top: outside of a play, this import loads Ansible's configuration and creates the directory.
+    from ansible import constants as C
+
     return f"{C.DEFAULT_LOCAL_TMP}/keyops-spool-{spool_id}.json"

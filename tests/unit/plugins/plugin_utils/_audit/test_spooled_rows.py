@@ -14,7 +14,6 @@ import gathered_facts as made
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import private_key_info
@@ -25,7 +24,7 @@ from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit
 def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Ansible's local temporary directory."""
     (tmp_path / "local").mkdir()
-    monkeypatch.setattr(spool.C, "DEFAULT_LOCAL_TMP", str(tmp_path / "local"))
+    monkeypatch.setattr("ansible.constants.DEFAULT_LOCAL_TMP", str(tmp_path / "local"))
     return tmp_path / "local"
 
 
