@@ -15,7 +15,7 @@ newest_python = $(shell { echo 3.14; sed -nE "s/^ansible-core==.* python_full_ve
 warm := python tests/tools/preload.py
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
-with_leak_hunt := static ansible-lint unit-host
+with_leak_hunt := static docs ansible-lint unit-host
 # The longest first.
 side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
 at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment

@@ -77,7 +77,7 @@ def purpose(role: str) -> str:
     paragraphs = []
     for name, entry in entry_points(role).items():
         lead = "" if name == "main" else f"With `tasks_from: {name}.yml`: "
-        paragraphs += [f"{lead}{entry['short_description']}.", _from_markup(entry["description"])]
+        paragraphs += [f"{lead}{entry['short_description']}.", _from_markup(entry["description"], "\n\n")]
     return "\n\n".join(paragraphs) + "\n"
 
 
@@ -89,7 +89,7 @@ def variables(role: str) -> str:
             f"`{name}`",
             option.get("type", "str"),
             _default(option),
-            _from_markup(option["description"]).replace("|", "\\|"),
+            _from_markup(option["description"], "<br>").replace("|", "\\|"),
         ]
         for name, option in options.items()
     )
@@ -102,9 +102,10 @@ def _default(option: dict[str, Any]) -> str:
     return f"`{json.dumps(option['default'])}`".replace("|", "\\|") if "default" in option else ""
 
 
-def _from_markup(description: str | list[str]) -> str:
-    text = description if isinstance(description, str) else " ".join(description)
-    return _MARKUP.sub(lambda match: "`" + re.sub(r"\\(.)", r"\1", match[1]) + "`", " ".join(text.split()))
+def _from_markup(description: str | list[str], separator: str) -> str:
+    paragraphs = [description] if isinstance(description, str) else description
+    text = separator.join(" ".join(paragraph.split()) for paragraph in paragraphs)
+    return _MARKUP.sub(lambda match: "`" + re.sub(r"\\(.)", r"\1", match[1]) + "`", text)
 
 
 def _summary(kind: str, name: str) -> str:

@@ -45,6 +45,9 @@ def link_to_ansible(
     """Resolve references to Ansible's own manual without fetching its inventory. Any other stays a warning."""
     if page := _LABELS.get(node["reftarget"]):
         return nodes.reference("", "", text, refuri=f"{_ANSIBLE}/{page}")
+    if node["reftype"] == "envvar" and node["reftarget"].startswith("ANSIBLE_"):
+        anchor = f"envvar-{node['reftarget']}"
+        return nodes.reference("", "", text, refuri=f"{_ANSIBLE}/reference_appendices/config.html#{anchor}")
     if plugin := _BUILTIN.fullmatch(node["reftarget"]):
         return nodes.reference("", "", text, refuri=f"{_ANSIBLE}/collections/ansible/builtin/{plugin[1]}.html")
     return None

@@ -38,6 +38,19 @@ def relink(page: Path, root: Path) -> str:
     return _LINK.sub(replace, page.read_text())
 
 
+def link_plugins(root: Path) -> None:
+    """Link each name in the list of plugins to its generated page, and give that page's title a proper dash."""
+    listing = root / "docs" / "reference" / "modules.md"
+    text = listing.read_text()
+    for kind in ("module", "filter", "test", "lookup", "callback", "role"):
+        for page in (root / "collection").glob(f"*_{kind}.rst"):
+            page.write_text(page.read_text().replace(f" {kind} -- ", f" {kind} \N{EN DASH} ", 1))
+            if kind != "role":  # the list links to the README of a role
+                name = page.stem.removesuffix(f"_{kind}")
+                text = text.replace(f"\n| `{name}` |", f"\n| [`{name}`](../../collection/{page.name}) |")
+    listing.write_text(text)
+
+
 def append(page: Path, text: str) -> None:
     page.write_text(page.read_text() + text)
 
@@ -45,6 +58,7 @@ def append(page: Path, text: str) -> None:
 def main(root: Path) -> None:
     for page in sorted(root.rglob("*.md")):
         page.write_text(relink(page, root))
+    link_plugins(root)
     append(index_page(root / "docs" / "adr"), "\n```{toctree}\n:hidden:\n:glob:\n\n*\n```\n")
     append(root / "README.md", Path(__file__).with_name("navigation.md.in").read_text())
     (root / "README.md").rename(root / "index.md")
