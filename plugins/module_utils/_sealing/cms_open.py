@@ -87,15 +87,6 @@ def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
     return decrypt(envelope, open_recipient(envelope.recipients[0], private_key, to))
 
 
-def read_kek_ids(message: bytes) -> tuple[str, ...]:
-    """The KEK identifiers (hex) of a sealed key, in its order. Opens nothing.
-
-    Raises:
-        OpenError: when it is no sealed key of the one accepted form.
-    """
-    return tuple(_read_kek_parts(info)[0] for info in take_apart(message).recipients)
-
-
 # --- the form --------------------------------------------------------------------------------------------------------
 
 

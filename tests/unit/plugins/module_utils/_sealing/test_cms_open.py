@@ -76,7 +76,9 @@ def test_null_parameters_mean_the_same(recipients: Any) -> None:
 def test_every_kek_opens_any_content(content: bytes, count: int) -> None:
     keks = [(os.urandom(16).hex(), os.urandom(32)) for dummy in range(count)]
     message = cms_seal.seal_with_keks(content, keks)
-    assert sorted(kek_id for kek_id, _kek in keks) == list(cms_open.read_kek_ids(message))
+    recipients = cms_open.take_apart(message).recipients
+    assert len(recipients) == count
+    assert all(bytes.fromhex(kek_id) in info for (kek_id, _kek), info in zip(sorted(keks), recipients))
     for kek_id, kek in keks:
         assert cms_open.open_with_kek(message, kek_id, kek) == content
 

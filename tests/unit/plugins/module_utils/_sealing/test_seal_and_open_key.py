@@ -75,7 +75,9 @@ def test_the_parts_name_each_other(workshop: Any, cast: Any) -> None:
     groups = (cast.group("admins", 2, 3), cast.group("escrow", 1, 2))
     sealed = seal_key.seal(key, "key_transport", "mail", groups)
     assert sealed.digest == canonical.hash_bytes(sealed.message)
-    assert list(cms_open.read_kek_ids(sealed.message)) == [group.kek_id for group in sealed.groups]
+    recipients = cms_open.take_apart(sealed.message).recipients
+    assert [bytes.fromhex(group.kek_id) in info for group, info in zip(sealed.groups, recipients)] == [True, True]
+    assert len(recipients) == 2
     assert [group.name for group in sealed.groups] == ["admins", "escrow"]
     for place, group in enumerate(sealed.groups):
         shares = _shares(sealed, place, cast)
