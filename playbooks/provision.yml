@@ -34,9 +34,10 @@
   tasks:
     - name: Run the role, and summarize even after a failure
       block:
-        - name: Generate, archive, request
+        - name: Generate, archive and certify
           ansible.builtin.import_role:
             name: keyops.lifecycle.provision
+            rolespec_validate: false  # a task for each host; the modules validate the same variables
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

@@ -38,11 +38,11 @@
       ansible.builtin.assert:
         that:
           - __keyops_made_tokens.results | map(attribute='action') == [from_nothing | ternary('initialized', 'kept')]
-          - __keyops_generated.results | map(attribute='action') | unique == [from_nothing | ternary('created', 'kept')]
-          - __keyops_archived.results | map(attribute='changed') | unique == [from_nothing]
-          - __keyops_archived.results | map(attribute='state') | unique == ['archived']
-          - __keyops_archived.results | length == keyops_keys | keyops.lifecycle.key_options('key_archive') | length
-        fail_msg: "{{ {'tokens': __keyops_made_tokens, 'generated': __keyops_generated, 'archived': __keyops_archived} | to_nice_yaml }}"
+          - __keyops_provisioned.generated.results | map(attribute='action') | unique == [from_nothing | ternary('created', 'kept')]
+          - __keyops_provisioned.archived.results | map(attribute='changed') | unique == [from_nothing]
+          - __keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
+          - __keyops_provisioned.archived.results | length == keyops_keys | keyops.lifecycle.key_options('key_archive') | length
+        fail_msg: "{{ {'tokens': __keyops_made_tokens, 'generated': __keyops_provisioned.generated, 'archived': __keyops_provisioned.archived} | to_nice_yaml }}"
         quiet: true
       vars:
         from_nothing: "{{ before | selectattr('path', 'search', 'token[.]object$') | length == 0 }}"

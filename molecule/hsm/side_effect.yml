@@ -121,9 +121,9 @@
     - name: The keys must stay as they came back, and their archive must stand
       ansible.builtin.assert:
         that:
-          - __keyops_generated is not changed
-          - __keyops_generated.results | map(attribute='key_id') == before_loss.results[:2] | map(attribute='key_id')
-          - __keyops_archived is not changed
-          - __keyops_archived.results | map(attribute='state') | unique == ['archived']
-        fail_msg: "{{ {'generated': __keyops_generated, 'archived': __keyops_archived} | to_nice_yaml }}"
+          - __keyops_provisioned.generated is not changed
+          - __keyops_provisioned.generated.results | map(attribute='key_id') == before_loss.results[:2] | map(attribute='key_id')
+          - __keyops_provisioned.archived is not changed
+          - __keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
+        fail_msg: "{{ {'generated': __keyops_provisioned.generated, 'archived': __keyops_provisioned.archived} | to_nice_yaml }}"
         quiet: true

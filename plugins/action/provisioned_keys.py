@@ -12,8 +12,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.provisioned
 
 
 class ActionModule(LifecycleAction):
-    """Generate, archive and request, in one pass."""
+    """Generate, archive and certify, in one pass."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
-    may_make_vault = True
+    presumes_vault = True
+
+    @property
+    def may_make_vault(self) -> bool:
+        """Only with keys to generate or archive, as in the single modules."""
+        return bool(self._user_options.get("generate") or self._user_options.get("archive"))

@@ -6,7 +6,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.doc_fragments import csr, key_archive, private_key
+from ansible_collections.keyops.lifecycle.plugins.doc_fragments import (
+    csr,
+    key_archive,
+    key_certificate,
+    key_services,
+    private_key,
+)
 
 
 def _rename_option(fragment: type, name: str) -> str:
@@ -20,3 +26,5 @@ class ModuleDocFragment:
     DOCUMENTATION: str = _rename_option(private_key.ModuleDocFragment, "generate")
     ARCHIVE: str = _rename_option(key_archive.ModuleDocFragment, "archive")
     REQUEST: str = _rename_option(csr.ModuleDocFragment, "request")
+    CERTIFY: str = _rename_option(key_certificate.ModuleDocFragment, "certify")
+    SERVE: str = _rename_option(key_services.ModuleDocFragment, "serve")

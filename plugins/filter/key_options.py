@@ -14,6 +14,8 @@ description:
   - Returns the items of the list that concern a module, each with only the options that this module takes.
   - For V(key_archive) these are the nonsigning keys whose C(archive) is not false, for V(csr) those that have a
     C(request), for V(key_rotation) (which stands for M(keyops.lifecycle.key_rotation_info) too) those in files.
+  - For V(key_certificate) they are those that have a C(request) and an issuer; the items contain the issuer's
+    credentials.
 author: keyops.lifecycle maintainers (@keyops)
 positional: module, issuer, notifies
 options:
@@ -26,8 +28,8 @@ options:
     description: Name of the module.
     type: str
     choices:
-      [private_key, private_key_info, key_archive, csr, key_recovery, recovery_request, key_rotation, key_services,
-       lost_key_info]
+      [private_key, private_key_info, key_archive, csr, key_certificate, key_recovery, recovery_request, key_rotation,
+       key_services, lost_key_info]
     required: true
   issuer:
     description: >-
@@ -97,10 +99,12 @@ def key_options(keys: list[dict], module: str, issuer: object = None, notifies: 
     Raises:
         AnsibleFilterError: for another module, items that are no dictionaries, or members that no module takes.
     """
-    if module not in _MODULES:
-        raise AnsibleFilterError(f"key_options: one of {', '.join(_MODULES)} was expected, not {module!r}")
+    if module not in (names := [*_MODULES, "key_certificate"]):
+        raise AnsibleFilterError(f"key_options: one of {', '.join(names)} was expected, not {module!r}")
     try:
         typed.require_keys(keys)
+        if module == "key_certificate":  # its other options come from the issuer, and are no members of an item
+            return issuers.list_certificates(map(typed.read_listed_key, keys), issuer)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from None
     known = {"archive", "request", "issuer"}.union(*(_list_options(name) for name in _MODULES)) - _OF_ISSUER

@@ -113,20 +113,28 @@ def _read_failure(variables: Mapping, name: str) -> Iterator[_Outcome]:
         yield _Outcome({}, f"FAILED ({result.get('error_class') or 'see above'})", True)
 
 
-def _read_provision(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
+def _read_provision(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
         yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
-    yield from _read_failure(variables, "__keyops_certificates")
-    certified = set(variables.get("__keyops_certified", ()))
-    for row in _list_rows(variables, "__keyops_certificates"):
-        if row["changed"]:
-            done = check_mode or row["key"] in certified
+    certified = _find_certified(variables, "__keyops_provisioned")
+    for row in _list_rows(variables.get("__keyops_provisioned", {}), "certified"):
+        if row["problem"]:
+            done = row["key"] in certified
             yield _Outcome(row, "certified" if done else "NOT certified", not done)
+
+
+def _find_certified(variables: Mapping, name: str) -> set[str]:
+    """The keys that a pass has certified itself, or left to the tasks of the role certify."""
+    result = variables.get(name, {}).get("certified", {})
+    waiting = {row["key"] for row in result.get("waiting", ())}
+    own = {row["key"] for row in result.get("results") or () if row["changed"]}
+    return own | waiting.intersection(variables.get("__keyops_certified", ()))
 
 
 def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "keyops_rotation")
+    certified = _find_certified(variables, "__keyops_prepared_keys")
     switched = {row["key"]: row for row in _list_rows(variables, "__keyops_switch")}
     removed = {row["key"] for row in _list_rows(variables, "__keyops_removed") if row["changed"]}
     for row in _list_rows(variables, "keyops_rotation"):
@@ -139,7 +147,7 @@ def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
         elif row["state"] == "shared":
             yield _Outcome(row, "NOT rotated (other hosts share it)", True)
         elif row["state"] == "renew":
-            done = check_mode or row["key"] in variables.get("__keyops_certified", ())
+            done = check_mode or row["key"] in certified
             yield _Outcome(row, "renewed" if done else "NOT renewed", not done)
         elif after.get("changed"):
             yield _Outcome(after, "rotated")

@@ -62,8 +62,9 @@ def show(value: object) -> str:
 
 
 def find_secrets(spec: dict, params: dict) -> Iterator[tuple[str, object]]:
-    """Name and value of every option that the spec marks ``no_log`` and that is given."""
-    return ((name, value) for name, option, value in _walk_values(spec, params) if option.get("no_log"))
+    """Name and value of every secret that is given. Those in a ``no_log`` dictionary have a spec of their own."""
+    given = _walk_values(spec, params)
+    return ((name, value) for name, option, value in given if option.get("no_log") and option.get("type") != "dict")
 
 
 def _walk_values(spec: dict, params: dict) -> Iterator[tuple[str, dict, object]]:

@@ -62,7 +62,8 @@ def run_module(argument_spec: dict, flow: Callable[[HostTask], FlowResult], **kw
     if module.check_mode:
         _predictions.begin()
     invocation = {"module_args": _mask_invocation(spec, module.params)}
-    outcome = _call(module, flow)
+    relay = json.loads(module.params["relay"]) if module.params["relay"] else None
+    outcome = run_flow(flow, HostTask(module.params, module.check_mode, module.params["step"], relay))
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **outcome)
     for warning in [
@@ -89,11 +90,11 @@ def digest_of(results: object, relay: object) -> str:
     return canonical.hash_bytes(json.dumps([results, relay], sort_keys=True).encode())
 
 
-def _call(module: AnsibleModule, flow: Callable[[HostTask], FlowResult]) -> FlowResult | dict:
+def run_flow(flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResult | dict:
+    """The flow's result, or ``msg`` and ``error_class`` of its failure."""
     try:
         require_libraries()
-        relay = json.loads(module.params["relay"]) if module.params["relay"] else None
-        return flow(HostTask(module.params, module.check_mode, module.params["step"], relay))
+        return flow(task)
     except KeyopsError as error:
         return {"msg": str(error), "error_class": type(error).__name__}
     except Exception as error:  # noqa: BLE001 - a defect: report where; its message may hold material

@@ -174,6 +174,27 @@ CA = {
     "crl_days": {"type": "int", "default": 30},
 }
 
+#: What signed_certificates takes.
+SIGNING_CA: dict = {
+    **CA,
+    "requests": {"type": "list", "elements": "str", "required": True},
+    "days": {"type": "int", "default": 365},
+    "extensions": {"type": "list", "elements": "str", "default": []},
+    "crl_url": {"type": "str"},
+    "ca_issuers_url": {"type": "str"},
+    "ocsp_url": {"type": "str"},
+    "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
+}
+
+#: What vault_certificates takes.
+PKI_ENGINE: dict = {
+    **VAULT,
+    "mount": {"type": "str", "default": "pki"},
+    "role": {"type": "str", "required": True},
+    "requests": {"type": "list", "elements": "str", "required": True},
+    "days": {"type": "int"},
+}
+
 #: What a certificate request says beside its key's usage.
 REQUESTED = {
     "subject": {"type": "raw"},
@@ -397,15 +418,49 @@ REQUESTED_KEYS = {
     },
 }
 
+#: The keys of key_certificate. The action removes ``issuer`` before anything reaches a host.
+CERTIFIED_KEYS: dict = {
+    "keys": {
+        "type": "list",
+        "elements": "dict",
+        "required": True,
+        "no_log": False,
+        "options": {
+            "key": {"type": "str", "no_log": False},
+            "passphrase": {"type": "str", "no_log": True},
+            "path": {"type": "path", "required": True},
+            "usage": {"type": "str", "choices": USAGES},
+            "certificate": {"type": "path", "required": True},
+            "issuer": {"type": "dict", "no_log": True},
+            "issued": {"type": "str"},
+            "issued_by": {"type": "str"},
+            "issuer_id": {"type": "str"},
+            "days": {"type": "int"},
+            "renew": {"type": "bool", "default": False},
+            "renew_days": {"type": "int", "default": 0},
+            "replaces": {"type": "str"},
+            **REQUESTED_BY_SIGNER,
+        },
+    },
+}
+
 #: The option of provisioned_keys that has the keys of each of these modules.
-KEYS_OF = {"private_key": "generate", "key_archive": "archive", "csr": "request"}
+KEYS_OF = {
+    "private_key": "generate",
+    "key_archive": "archive",
+    "csr": "request",
+    "key_certificate": "certify",
+    "key_services": "serve",
+}
 
 #: What provisioned_keys takes beside vault, groups, policy and state.
 PROVISIONED_KEYS: dict = {
     **ARCHIVED_KEYS,
     **{
-        KEYS_OF[module]: {**options["keys"], "required": False, "default": []}
-        for module, options in (("private_key", NEW_KEYS), ("key_archive", ARCHIVED_KEYS), ("csr", REQUESTED_KEYS))
+        name: {**options["keys"], "required": False, "default": []}
+        for name, options in zip(
+            KEYS_OF.values(), (NEW_KEYS, ARCHIVED_KEYS, REQUESTED_KEYS, CERTIFIED_KEYS, SERVED_KEYS)
+        )
     },
 }
 del PROVISIONED_KEYS["keys"]

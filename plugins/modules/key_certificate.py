@@ -26,113 +26,12 @@ description:
   - M(keyops.lifecycle.csr) makes sure that a request belongs to its key.
   - The role P(keyops.lifecycle.certify#role) has the missing certificates issued and uses this module.
 options:
-  keys:
-    description: The requests, and where their certificates go.
-    type: list
-    elements: dict
-    required: true
-    suboptions:
-      key:
-        description: Key reference.
-        type: str
-      passphrase:
-        description: Passphrase of the key file, or password of the keystore.
-        type: str
-      path:
-        description: Absolute path of the request.
-        type: path
-        required: true
-      certificate:
-        description:
-          - Absolute path of the certificate. If the issuer returns a chain, it follows in the same file.
-          - A new file gets the mode V(0644). An existing file keeps mode, owner and group. A file with anything but
-            certificates is never changed.
-          - If it is the same as O(keys[].key), the certificate goes into the key's own PEM file or PKCS#12 keystore.
-        type: path
-        required: true
-      issued:
-        description:
-          - The CA's reply as a text, which is certificates or PKCS#7 in PEM or base64. The certificate of the key and
-            its chain are picked from it, in whatever order they are.
-          - Without it, the file on the host at the path of O(keys[].certificate) with C(.issued) at the end. That file
-            may also be DER, and is removed once it is used or refused.
-          - A missing certificate needs one of them, except in check mode.
-        type: str
-      issued_by:
-        description: The issuer's own certificate, a text in PEM. Then its signature is verified.
-        type: str
-      issuer_id:
-        description: Any text that identifies the issuer. A warning reports a certificate installed under another one.
-        type: str
-      days:
-        description: The validity period that was requested. A warning reports a new certificate with a shorter one.
-        type: int
-      renew:
-        description: Replace the certificate even if it is valid, whoever installed it.
-        type: bool
-        default: false
-      renew_days:
-        description:
-          - How many days before its end a certificate is replaced by another one for the same key, but not before the
-            last third of its time.
-          - With V(0) it stays until it has ended. For keys in files, better replace the key together with its
-            certificate, as the role P(keyops.lifecycle.rotate#role) does.
-        type: int
-        default: 0
-      usage:
-        description: The key's usage. The default is the usage in the request.
-        type: str
-        choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
-      subject:
-        description:
-          - This and the following options say what the request must ask for, as in M(keyops.lifecycle.csr). A request
-            that asks for anything else is an error, because otherwise the host would choose the names in its
-            certificate.
-          - Without O(keys[].subject) and O(keys[].subject_alt_name) the request is not compared.
-        type: raw
-      subject_alt_name:
-        description: Further names.
-        type: list
-        elements: str
-        default: []
-      extended_key_usage:
-        description: Purposes.
-        type: list
-        elements: str
-        default: []
-      certificate_authority:
-        description: Whether the certificate is an authority's.
-        type: bool
-        default: false
-      tls_feature:
-        description: Features of TLS.
-        type: list
-        elements: str
-        choices: [status_request, status_request_v2]
-        default: []
-      extensions:
-        description: Further extensions.
-        type: list
-        elements: dict
-        default: []
-        suboptions:
-          oid:
-            description: Dotted OID.
-            type: str
-            required: true
-          value:
-            description: Its value in DER, in hexadecimal.
-            type: str
-            required: true
-          critical:
-            description: Whether it is critical.
-            type: bool
-            default: false
   presume_requests:
     description: In check mode, presume that a request which differs from its item would have been rewritten.
     type: bool
     default: false
 extends_documentation_fragment:
+  - keyops.lifecycle.key_certificate
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -247,6 +146,14 @@ results:
       type: list
       elements: str
       returned: always
+waiting:
+  description:
+    - The items of RV(results) whose O(keys[].issuer) needs tasks of its own.
+    - Each also has C(batch), which is the same on all hosts whose CSRs one call of a CA can sign, and otherwise empty.
+  returned: when there are any
+  type: list
+  elements: dict
+  version_added: 1.0.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -257,31 +164,12 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
-_REQUEST = _options.REQUESTED_KEYS["keys"]["options"]
-
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.POLICY,
     **_options.STATE_DIR,
+    **_options.CERTIFIED_KEYS,
     "presume_requests": {"type": "bool", "default": False},
-    "keys": {
-        "type": "list",
-        "elements": "dict",
-        "required": True,
-        "no_log": False,
-        "options": {
-            "key": {"type": "str", "no_log": False},
-            "certificate": {"type": "path", "required": True},
-            "issued": {"type": "str"},
-            "issued_by": {"type": "str"},
-            "issuer_id": {"type": "str"},
-            "days": {"type": "int"},
-            "renew": {"type": "bool", "default": False},
-            "renew_days": {"type": "int", "default": 0},
-            **{name: _REQUEST[name] for name in ("passphrase", "path", "usage")},
-            **_options.REQUESTED_BY_SIGNER,
-        },
-    },
 }
 
 

@@ -17,43 +17,6 @@ description:
   - A key that this module sees for the first time is pending if this collection installed its certificate.
   - The module reloads nothing. The role P(keyops.lifecycle.services#role) does.
 options:
-  keys:
-    description: The keys.
-    type: list
-    elements: dict
-    required: true
-    suboptions:
-      key:
-        description: Key reference. A key on a token is known only by its certificate.
-        type: str
-        required: true
-      passphrase:
-        description: Passphrase of the key file, or password of the keystore.
-        type: str
-      certificate:
-        description: Absolute path of the certificate, followed by its chain. It may be the key's own file.
-        type: path
-      leaf:
-        description: Absolute path for a copy of the certificate alone.
-        type: path
-      chain:
-        description:
-          - Absolute path for a copy of the chain alone.
-          - If O(keys[].certificate) has none, the chain in this file is kept as long as it names the issuer.
-        type: path
-      fullchain:
-        description: Absolute path for a copy of both.
-        type: path
-      reload:
-        description: Names of the services to reload, for the results.
-        type: list
-        elements: str
-        default: []
-      restart:
-        description: Names of the services to restart, for the results.
-        type: list
-        elements: str
-        default: []
   changed_keys:
     description: References of keys that are pending even if the module sees no change.
     type: list
@@ -65,6 +28,7 @@ options:
     elements: str
     default: []
 extends_documentation_fragment:
+  - keyops.lifecycle.key_services
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes

@@ -3,21 +3,23 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Generate, archive and request certificates for the keys of a host, with as few calls of the host as possible."""
+"""Generate, archive and certify the keys of a host, with as few calls of the host as possible."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: provisioned_keys
-short_description: Generate and archive the keys of a host, and request certificates for them, in one pass
+short_description: Generate, archive and certify the keys of a host in one task
 version_added: 1.0.0
 description:
-  - Does what M(keyops.lifecycle.private_key), M(keyops.lifecycle.key_archive) and M(keyops.lifecycle.csr) do one after
-    the other, with the same options and results.
-  - A host that has all its keys is called once instead of three times. This is what the role
-    P(keyops.lifecycle.provision#role) runs over a fleet. For anything else use the three modules.
-  - Where an archived key is lost, the other keys are done before the task fails with RV(error_class=KeyLost).
-    Any other failure ends the task at once, and what is behind it is not done.
+  - Does the work of M(keyops.lifecycle.private_key), M(keyops.lifecycle.key_archive), M(keyops.lifecycle.csr) and
+    M(keyops.lifecycle.key_certificate), in this order and with the same options, checks and results. It then adds the
+    new certificates to the archive records.
+  - A host that has all its keys and certificates is called once. The roles P(keyops.lifecycle.provision#role) and
+    P(keyops.lifecycle.rotate#role) use this module.
+  - For O(serve), it only reports whether M(keyops.lifecycle.key_services) has work to do.
+  - If an archived key is lost, the other keys are processed before the task fails with RV(error_class=KeyLost). If a
+    certificate is refused, the other certificates are installed first. Any other failure stops the task at once.
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -25,6 +27,8 @@ extends_documentation_fragment:
   - keyops.lifecycle.provisioned_keys
   - keyops.lifecycle.provisioned_keys.archive
   - keyops.lifecycle.provisioned_keys.request
+  - keyops.lifecycle.provisioned_keys.certify
+  - keyops.lifecycle.provisioned_keys.serve
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
@@ -38,6 +42,7 @@ seealso:
   - module: keyops.lifecycle.private_key
   - module: keyops.lifecycle.key_archive
   - module: keyops.lifecycle.csr
+  - module: keyops.lifecycle.key_certificate
 author:
   - keyops.lifecycle maintainers (@keyops)
 """
@@ -48,6 +53,7 @@ EXAMPLES = r"""
     generate: "{{ keyops_keys | keyops.lifecycle.key_options('private_key') }}"
     archive: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') }}"
     request: "{{ keyops_keys | keyops.lifecycle.key_options('csr') }}"
+    certify: "{{ keyops_keys | keyops.lifecycle.key_options('key_certificate', keyops_issuer) }}"
     key_owner: mail.example.com
     recovery_groups: "{{ keyops_recovery_groups }}"
     vault:
@@ -58,7 +64,7 @@ RETURN = r"""
 generated:
   description:
     - What M(keyops.lifecycle.private_key) returns for O(generate).
-    - RV(archived) and RV(requested) have the same members.
+    - RV(archived), RV(requested) and RV(certified) have the same members.
   returned: when it got that far
   type: dict
   contains:
@@ -83,6 +89,16 @@ requested:
   description: What M(keyops.lifecycle.csr) returns for O(request).
   returned: when it got that far
   type: dict
+certified:
+  description: What M(keyops.lifecycle.key_certificate) returns for O(certify).
+  returned: when it got that far
+  type: dict
+  version_added: 1.0.0
+services_outdated:
+  description: Whether M(keyops.lifecycle.key_services) must run for O(serve).
+  returned: when it got that far
+  type: bool
+  version_added: 1.0.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -47,6 +47,14 @@ options:
   ocsp_url:
     description: URL of an OCSP responder of yours, for the authority information access extension.
     type: str
+  on_refusal:
+    description:
+      - With V(fail), nothing is signed if the CA refuses one CSR.
+      - With V(skip), the other CSRs are signed, and RV(results[].error) gives the reason for each refusal.
+    type: str
+    choices: [fail, skip]
+    default: fail
+    version_added: 1.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.ca
   - keyops.lifecycle.options.step
@@ -102,6 +110,10 @@ results:
       description: The authority's certificate in PEM.
       type: str
       returned: always
+    error:
+      description: Why the CA refused this CSR. RV(results[].issued) is then V(null).
+      type: str
+      returned: for a refused CSR, with O(on_refusal=skip)
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -112,15 +124,7 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
-ARGUMENT_SPEC = {
-    **_options.CA,
-    "requests": {"type": "list", "elements": "str", "required": True},
-    "days": {"type": "int", "default": 365},
-    "extensions": {"type": "list", "elements": "str", "default": []},
-    "crl_url": {"type": "str"},
-    "ca_issuers_url": {"type": "str"},
-    "ocsp_url": {"type": "str"},
-}
+ARGUMENT_SPEC = _options.SIGNING_CA
 
 
 def main() -> None:

@@ -104,13 +104,7 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
 
-ARGUMENT_SPEC = {
-    **_options.VAULT,
-    "mount": {"type": "str", "default": "pki"},
-    "role": {"type": "str", "required": True},
-    "requests": {"type": "list", "elements": "str", "required": True},
-    "days": {"type": "int"},
-}
+ARGUMENT_SPEC = _options.PKI_ENGINE
 
 
 def main() -> None:

@@ -12,7 +12,7 @@
 - ``_is_pipelining_enabled`` decides whether the module goes through a pipe or lies in a file on the host.
 - ``hostvars.raw_get`` gives a host's variables as they were written, so that no value is evaluated for its name.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
-- ``Task.get_ds`` has a task as it was written.
+- ``Task.get_ds`` has a task as it was written, and ``_parent`` leads to its play.
 
 What ansible-core 2.17 to 2.22 call in the same way is overridden with whatever arguments and return values they use.
 """
@@ -100,6 +100,12 @@ def is_loaded(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
         seen |= names
         texts += [variables[name] for name in names if isinstance(variables.get(name), str)]
     return "from_yaml" in seen
+
+
+def is_in_lockstep(task: Any) -> bool:
+    """Whether all hosts of the play finish a task before any starts the next."""
+    play = task.get_play() if getattr(task, "_parent", None) else None
+    return play is not None and str(play.strategy).rpartition(".")[2] in ("linear", "debug")
 
 
 def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:

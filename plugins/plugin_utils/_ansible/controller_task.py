@@ -39,6 +39,8 @@ class ControllerTask:
         transport: how Ansible reaches the host; ``local`` is this machine.
         show: shows a line to the user at once, while the task goes on.
         warn: the same for a warning.
+        playbook_dir: what relative paths on the controller start from.
+        lockstep: all hosts of the play finish a task before any starts the next.
         expected: what belongs on the host (places.py), when it was read before; None: ask the vault.
     """
 
@@ -56,6 +58,8 @@ class ControllerTask:
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)
+    playbook_dir: str = ""
+    lockstep: bool = False
     expected: Mapping[str, str] | None = field(default=None, repr=False)
 
     @property

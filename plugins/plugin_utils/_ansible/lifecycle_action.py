@@ -6,7 +6,7 @@
 
 1. Options are validated before anything happens. Mistakes are named from a masked copy, so no message quotes a secret.
 2. Every option that names a vault (``vault``, also when it comes from ``module_defaults``) is taken out and never
-   reaches a host.
+   reaches a host. Neither does an issuer.
 3. Modules are pipelined, or refused: without pipelining the arguments, passphrases among them, lie in a file on the
    host, where a killed run leaves them.
 4. What a host returns is compared with its digest before any of it is used. Nothing in it sets variables, changes the
@@ -29,8 +29,6 @@ from typing import Any, ClassVar
 
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure
-from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible.module_utils.errors import UnsupportedError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options, _supported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -42,8 +40,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner, is_loaded
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    ModuleRunner,
+    is_in_lockstep,
+    is_loaded,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
@@ -161,6 +163,8 @@ class LifecycleAction(ModuleRunner):
             transport=getattr(self._connection, "transport", ""),
             show=self._show,
             warn=self._warn,
+            playbook_dir=str(self._variables.get("playbook_dir", "")),
+            lockstep=is_in_lockstep(self._task),
         )
 
     def _warn(self, text: str) -> None:
@@ -180,7 +184,7 @@ class LifecycleAction(ModuleRunner):
             self._task.check_mode = before
 
     def _call_host(self, params: dict, step: str | None, relay: object) -> HostReply:
-        arguments: dict = _remove_none({name: value for name, value in params.items() if name in self.argument_spec})
+        arguments = _pick_for_host(self.argument_spec, params)
         if step is not None:
             arguments["step"] = step
         if relay is not None:
@@ -231,20 +235,11 @@ class LifecycleAction(ModuleRunner):
             )
 
     def _validate_options(self) -> dict:
-        spec = self.argument_spec
-        for name, secret in _masking.find_secrets(spec, self._user_options):
-            # Converted, 0123 would be another passphrase than the one that was written.
-            if not isinstance(secret, str) or secret == _masking.MASK:
-                raise OptionError(f"{name}: it must be a text, so put it in quotes (and a masked one is no passphrase)")
-        options, self._typing_warnings = typed.read(spec, self._user_options)
-        if options.get("policy", {}) in (None, "") and is_loaded(self._task, "policy", self._variables):
+        params, self._typing_warnings = validation.read(self.argument_spec, self._user_options)
+        is_empty = self._user_options.get("policy", {}) in (None, "")
+        if is_empty and is_loaded(self._task, "policy", self._variables):
             raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
-        validation = ArgumentSpecValidator(spec).validate(options)
-        if validation.error_messages:
-            # Validated once more without secrets, which Ansible's messages quote.
-            masked = ArgumentSpecValidator(spec).validate(self._mask(options))
-            raise OptionError("; ".join(map(_make_validation_message, masked.errors)) or "a secret is malformed")
-        return validation.validated_parameters
+        return params
 
     def _open(self, open_vaults: contextlib.ExitStack, name: str, options: dict | None) -> Any:
         """The vault of one option, which is closed with ``open_vaults``; None without one."""
@@ -284,9 +279,8 @@ class LifecycleAction(ModuleRunner):
         result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
         untested = _supported.list_remarks("the controller", _supported.CONTROLLERS)
-        breaks = _mistaken_secrets.make_warnings(self.argument_spec, self._user_options)
         storage = [text for vault in self._vaults for text in vault.warnings()]
-        warnings = [*untested, *self._typing_warnings, *breaks, *storage]
+        warnings = [*untested, *self._typing_warnings, *storage]
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return result
@@ -304,16 +298,18 @@ def _log_signing_key(vaults: Mapping[str, dict | None]) -> Any:
     return None
 
 
-def _make_validation_message(error: Exception) -> str:
-    """Ansible's message about a wrong option; of an unsupported option it names only the supported ones."""
-    message = str(error)
-    if isinstance(error, UnsupportedError) and "nsupported" not in message:
-        return f"unsupported option {message}"
-    return message
+def _pick_for_host(spec: dict, options: dict) -> dict:
+    """The options that a host gets: none that is left out, and no ``no_log`` dictionary, such as an issuer."""
 
+    def pick(option: dict, value: Any) -> Any:
+        if "options" not in option:
+            return value
+        if isinstance(value, dict):
+            return _pick_for_host(option["options"], value)
+        return [_pick_for_host(option["options"], item) for item in value]
 
-def _remove_none(value: Any) -> Any:
-    """The options without those that were left out, in suboptions too: None is no choice of an option."""
-    if isinstance(value, dict):
-        return {name: _remove_none(item) for name, item in value.items() if item is not None}
-    return [_remove_none(item) for item in value] if isinstance(value, list) else value
+    return {
+        name: pick(option, options[name])
+        for name, option in spec.items()
+        if options.get(name) is not None and not (option.get("no_log") and option.get("type") == "dict")
+    }

@@ -15,8 +15,9 @@ rules that fits:
    If the vault has an archive of a key that turns out to sign, that is an alarm. A token that merely allows
    the key everything does not show that.
 3. An archive of this host, with the same owner, usage, groups and all certificates: it is archived.
-4. It would have to be archived again, and its token does not give it out any more: refused.
-5. It is to be sealed.
+4. This host's archive only lacks a certificate: it gets a new revision, and is not sealed again.
+5. It would have to be archived again, and its token does not give it out any more: refused.
+6. It is to be sealed.
 """
 
 from __future__ import annotations
@@ -60,11 +61,13 @@ class Terms:
     Attributes:
         key_owner, groups: of the task.
         forbidden: the policy's refusal for a usage, or None; None where the task has no policy.
+        host: the task's. Only the host that has proved possession of a key may add certificates to its archive.
     """
 
     key_owner: str
     groups: tuple[RecoveryGroup, ...]
     forbidden: Callable[[str | None], dict | None] | None = None
+    host: str = ""
 
 
 @dataclass(frozen=True)
@@ -78,7 +81,7 @@ class Decision:
             be a key that an earlier task of the same run would have made.
         refusal: class and message, when it is refused.
         is_alarm: it is refused because it signs, and the vault has an archive of it.
-        revision: the archive, when there is one.
+        revision: the archive, when there is one; with ``seal``, one that only lacks certificates.
         certificates: DER of the certificates that the record is to have.
         outdated: what this host's archive of the key has otherwise than it is wanted now; empty when there is none.
         key_owner: whom the record is to name.
@@ -138,6 +141,9 @@ def _decide(
     differences = [_list_differences(archive, wanted, terms) for archive in own]
     if () in differences:
         return replace(wanted, state="archived", revision=own[differences.index(())])
+    for archive, outdated in zip(own, differences):
+        if outdated == ("certificates",) and archive.host == terms.host:
+            return replace(wanted, revision=archive, outdated=outdated)
     if row["stays_inside"]:
         return Decision(index, row, "refused", _refuse_kept_inside(row["stays_inside"], bool(archives)))
     return replace(wanted, outdated=differences[0]) if own else wanted

@@ -12,7 +12,7 @@ Read:
 
 Decide: archive_decisions.py says what happens to each key.
 
-Write (steps 3 to 6 for some keys at a time):
+Write (steps 3 to 6 for some keys at a time; a key that only has a new certificate just gets a record and an event):
 
 3. The host seals what is not archived, and answers the possession challenges. Digests and answers are verified.
 4. Sealed keys and shares are created; then the records. The record is written last: no record, not archived, so a
@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import refuse_blanks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     archive_results,
@@ -72,10 +73,11 @@ CHUNK = 256
 _HEADS = 1000
 
 
-def run(task: ControllerTask, owners: Mapping[str, str] | None = None) -> dict:
+def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[str, str] | None = None) -> dict:
     """The whole process; returns the task's result.
 
     Args:
+        facts: what the host has just answered in step 1.
         owners: by key ID, instead of the option ``key_owner``; for key_import, which reports refusals itself.
     """
     params = task.params
@@ -85,7 +87,7 @@ def run(task: ControllerTask, owners: Mapping[str, str] | None = None) -> dict:
     expected = lost_keys.find_belonging(task.vault, task.host, [item["key"] for item in params["keys"]], task.expected)
     with task.log.refusals_recorded("archive", []):
         _check_policy(task, params["keys"], groups, without_layer)
-        reply = task.call("facts", {"belongs": sorted(expected.named)})  # 1
+        reply = facts or task.call("facts", {"belongs": sorted(expected.named)})  # 1
         check_not_an_agents(reply.results, groups)
         advice = _check_policy(task, reply.results, groups, without_layer)
     known = keys_in_vault.read(task.vault, [row["key_id"] for row in reply.results if row["key_id"]])  # 2
@@ -97,7 +99,7 @@ def run(task: ControllerTask, owners: Mapping[str, str] | None = None) -> dict:
     ]
 
     certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
-    terms = Terms(params["key_owner"], groups, _make_policy_check(task))
+    terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host)
     decisions = decide(reply.results, certificates, known, terms, owners)
     warnings += [problem.warning for problem in list_unsound(decisions, known)]
 
@@ -112,6 +114,8 @@ def run(task: ControllerTask, owners: Mapping[str, str] | None = None) -> dict:
         event_log.require_open(task.vault)
     written: dict[str, Record] = {}
     if not task.check_mode:
+        written = _add_certificates(task, [item for item in wanted if item.revision], _note(warnings))
+        wanted = [item for item in wanted if not item.revision]
         for start in range(0, len(wanted), CHUNK):
             chunk, opened = wanted[start : start + CHUNK], reply.relay.get("opened", [])
             written.update(_store_keys(task, groups, recipients, chunk, _note(warnings), opened))
@@ -154,14 +158,26 @@ def _store_keys(
         sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected, owners, groups)
     objects = {path: content for key in sealed.values() for path, content in new_archives.objects_of(key).items()}
     task.vault.create(stored_shares.add_layers(objects, recipients))  # 4
-    written = records.add_many(task.vault, new_archives.make_records(task.host, items, chunk, sealed))
-    if conflicts := signing_register.find_registered(task.vault, expected):  # 5
-        freezes.raise_alarm(task.vault, task.log, sorted(conflicts))
-    archived = [(item.key_id, f"record {written[item.key_id].number}") for item in chunk]
-    head = task.log.write("archive", "success", archived, note, new_keys=True)
+    written, head = _add_records(task, new_archives.make_records(task.host, items, chunk, sealed), note)
     receipts = [new_archives.make_receipt(written[item.key_id], head, item.row) for item in chunk]
     task.call("receipt", {"receipts": receipts})  # 6
     return written
+
+
+def _add_certificates(task: ControllerTask, decisions: list[Decision], note: str) -> dict[str, Record]:
+    """New revisions that name the same sealed keys and shares; so the host's receipts stay valid."""
+    if not decisions:
+        return {}
+    new = [new_archives.add_certificates(task.params["keys"][item.index], item) for item in decisions]
+    return _add_records(task, new, note)[0]
+
+
+def _add_records(task: ControllerTask, new: list[Record], note: str) -> tuple[dict[str, Record], Head]:
+    written = records.add_many(task.vault, new)
+    if conflicts := signing_register.find_registered(task.vault, written):  # 5
+        freezes.raise_alarm(task.vault, task.log, sorted(conflicts))
+    archived = [(key_id, f"record {revision.number}") for key_id, revision in written.items()]
+    return written, task.log.write("archive", "success", archived, note, new_keys=True)
 
 
 def read_groups(params: Mapping) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:

@@ -82,7 +82,7 @@ def _import_batch(
 
     params = {**task.params, "keys": keys, "key_owner": "", "on_refusal": "skip"}
     owners = {key["key_id"]: key["owner"] for key in keys}
-    result = key_archive.run(replace(task, params=params, call=call), owners)
+    result = key_archive.run(replace(task, params=params, call=call), owners=owners)
     items = iter(result["results"])
     return [{**row, **next(items)} if "key_id" in row and not row["error"] else row for row in rows], result["warnings"]
 

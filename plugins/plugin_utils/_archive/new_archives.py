@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DigestMismatch, RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record, times
@@ -82,6 +83,29 @@ def make_records(host: str, items: list[dict], chunk: list[Decision], sealed: Ma
     ]
 
 
+def add_certificates(item: dict, decision: Decision) -> Record:
+    """The decision's revision with the certificates that the key has now.
+
+    Raises:
+        FormatError: when the record would not parse.
+    """
+    if decision.revision is None:
+        raise AssertionError("only a key with an archive comes here")
+    built = replace(
+        decision.revision,
+        place=item["place"] or decision.row["key"],
+        created=times.write_time(times.now()),
+        certificates=tuple(sorted(set(decision.certificates), key=canonical.hash_bytes)),
+    )
+    return _check(built)
+
+
+def _check(built: Record) -> Record:
+    parsed = record.parse(record.dump(built))
+    revisions.check(parsed)
+    return parsed
+
+
 def _read_facts(row: dict) -> KeyFacts:
     return KeyFacts(
         row["key_id"], row["algorithm"], canonical.decode(row["public_key"]), row["usage"], row["container"]
@@ -134,9 +158,7 @@ def record_of(
         groups=tuple(_read_group(group, bool(sealed.wrapping)) for group in sealed.groups),
         wrapping=sealed.wrapping,
     )
-    parsed = record.parse(record.dump(built))
-    revisions.check(parsed)
-    return parsed
+    return _check(built)
 
 
 def objects_of(sealed: SealedKey) -> dict[str, bytes]:

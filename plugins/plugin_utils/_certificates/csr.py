@@ -11,28 +11,37 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
 
 
-def run(task: ControllerTask) -> dict:
-    """The whole process; returns the task's result."""
-    if task.policy is None:
-        return dict(_write_requests(task).raw)
-    # Here, so that a play without a policy loads none of it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+def run(task: ControllerTask, predicted: HostReply | None = None, confirmed: Mapping[str, str] | None = None) -> dict:
+    """The whole process; returns the task's result.
 
-    items = task.params["keys"]
-    policy_enforcement.check_requests(task.policy, items, items)  # 1
-    predicted = task.call(None, predicting=True)
-    warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
-    reply = predicted if task.check_mode and task.vault is None else _write_requests(task)
-    return add_warnings(reply.raw, warnings)
+    Args:
+        predicted: what the host has just answered in check mode.
+        confirmed: by key ID, the sealed keys that this task has just stored.
+    """
+    warnings: list[str] = []
+    if task.policy is not None:
+        # Here, so that a play without a policy loads none of it.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+
+        items = task.params["keys"]
+        policy_enforcement.check_requests(task.policy, items, items)  # 1
+        predicted = predicted or task.call(None, predicting=True)
+        warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
+    # A prediction warns of what a real run refuses.
+    if predicted is None or predicted.changed or predicted.raw.get("warnings"):
+        return add_warnings(_write_requests(task, confirmed).raw, warnings)
+    return add_warnings(predicted.raw, warnings)
 
 
-def _write_requests(task: ControllerTask) -> HostReply:  # 2
+def _write_requests(task: ControllerTask, confirmed: Mapping[str, str] | None) -> HostReply:  # 2
     """Have the requests written when the vault has all these archives; in check mode, only warn of those it lacks.
 
     Raises:
@@ -40,7 +49,7 @@ def _write_requests(task: ControllerTask) -> HostReply:  # 2
     """
     if task.vault is None:
         return task.call(None)
-    reply = task.call("ask")
+    reply = task.call("ask", {"confirmed": confirmed} if confirmed else None)
     unconfirmed = (reply.relay or {}).get("unconfirmed", [])
     if not unconfirmed:
         return reply

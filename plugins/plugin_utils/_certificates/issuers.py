@@ -11,12 +11,14 @@ be in it.
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ACME, REQUESTED_BY_SIGNER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
@@ -29,6 +31,7 @@ _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
     "authority": ({"key", "certificate"}, {"key_passphrase", "key_pin", "days", "host", "extensions", *_REVOCATION}),
     "tasks": (set(), set()),
 }
+_SECRETS = ("key_passphrase", "key_pin")
 #: Not every token can rotate a key, so certificates of keys on tokens are renewed.
 _RENEW_DAYS = 30
 #: What ``key_certificate`` takes of ``request`` in an item.
@@ -47,13 +50,14 @@ def issuer_of(item: Mapping, default: object) -> dict[str, Any] | None:
         if "issuer" in item:
             raise OptionError(f"issuer: {item.get('key')} has no request with a path, so there is nothing to sign")
         return None
-    issuer = _check(item.get("issuer", default), str(item.get("key")))
+    issuer = check(item.get("issuer", default), str(item.get("key")))
     if "tasks" not in issuer and {**item, **item["request"]}.get("challenge_password"):
         raise OptionError(f"challenge_password: of {item.get('key')}: only an issuer with tasks can use one; omit it")
     return issuer
 
 
-def _check(issuer: object, key: str) -> dict[str, Any]:
+def check(issuer: object, key: str) -> dict[str, Any]:
+    """The issuer of this key; raises OptionError unless it has the right members."""
     if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _MEMBERS:
         raise OptionError(f"issuer: of {key}: it has exactly one member, which is one of {', '.join(_MEMBERS)}")
     kind, settings = next(iter(issuer.items()))
@@ -107,6 +111,23 @@ def identify(issuer: Mapping) -> str:
         return ""
 
 
+def needs_tasks(issuer: Mapping) -> bool:
+    """Whether only tasks can reach it: the user's own, or one that is delegated to a CA's host or token."""
+    ((kind, settings),) = issuer.items()
+    if kind == "authority":
+        return "host" in settings or is_token(str(settings["key"]))
+    return kind == "tasks" or "dns_tasks" in settings
+
+
+def name_batch(issuer: Mapping, scope: str) -> str:
+    """The same for all CSRs of this scope that one call of a CA can sign; empty for other kinds of issuers."""
+    if "authority" not in issuer:
+        return ""
+    public = {name: str(value) for name, value in issuer["authority"].items() if name not in _SECRETS}
+    public["key"] = public["key"].partition("?")[0]  # a PIN may follow
+    return canonical.hash_bytes(json.dumps([scope, public], sort_keys=True).encode())
+
+
 def _pick_days(settings: object) -> dict:
     return {"days": settings["days"]} if isinstance(settings, Mapping) and settings.get("days") else {}
 
@@ -135,7 +156,11 @@ def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool =
         asked = {name: value for name, value in item["request"].items() if name in _ASKED}
         usage = {"usage": item["usage"]} if item.get("usage") else {}
         renewed = {"renew_days": _RENEW_DAYS} if is_token(str(item.get("key"))) else {}
-        more = {name: item[name] for name in ("renew", *(["passphrase"] if passphrases else ())) if item.get(name)}
+        more = {
+            name: item[name]
+            for name in ("renew", "replaces", *(["passphrase"] if passphrases else ()))
+            if item.get(name)
+        }
         files = {"key": item.get("key"), "certificate": certificate_of(item)}
         known.append({**files, **asked, **usage, **renewed, **more})
     return [
@@ -143,4 +168,12 @@ def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool =
         for issuer, wanted in groups
         for kind, settings in issuer.items()
         for more in [{"issuer_id": identify(issuer), **_pick_days(settings)}]
+    ]
+
+
+def list_certificates(keys: Iterable[Mapping], default: object) -> list[dict[str, Any]]:
+    """The option ``keys`` of key_certificate, with passphrases and issuers, in the order of ``sort_by_issuer``."""
+    groups = sort_by_issuer(keys, default, passphrases=True)
+    return [
+        {**item, "issuer": {group["kind"]: group["settings"]}} for group in groups for item in group["certificates"]
     ]

@@ -2,119 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Has certificate requests signed by the PKI engine of a vault server.
-
-Only ``MOUNT/sign/ROLE`` is ever asked: there the engine's role decides what it certifies, and not the request alone.
-What comes back is handed on as it is; whoever uses it checks it (key_certificate.py).
-"""
+"""The controller's half of vault_certificates."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Mapping
-
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    KeyopsError,
-    OptionError,
-    VaultError,
-    VaultForbidden,
-    VaultUnavailable,
-    note_missing_library,
-)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
-
-try:
-    from cryptography import x509
-except ImportError as error:
-    note_missing_library(error)
-
-_NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
 
 
 def run(task: ControllerTask) -> dict:
-    """The result of vault_certificates. If only some CSRs are signed, it is a failure that has their certificates.
-
-    Raises:
-        OptionError: mount, role or days cannot be.
-        VaultForbidden: the credential may not have anything signed by this role.
-        IssuerRefused: the role does not certify any of the CSRs.
-        VaultError: the server answers something else.
-    """
-    server: Server = task.vault
-    mount, role, days = (task.params[name] for name in ("mount", "role", "days"))
-    if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount) or not re.fullmatch(_NAME, role):
-        raise OptionError("mount, role: they are names of letters, digits, '_', '.' and '-'; a mount may have '/' too")
-    if days is not None and not 1 <= days <= 36500:
-        raise OptionError("days: it must be 1 to 36500")
-    asked = list(enumerate(task.params["requests"]))
-    if task.check_mode:
-        return {"changed": bool(asked), "results": [{"issued": None, "issued_by": None} for dummy in asked]}
-    # The names are those of the CSR: the engine would add the common name to the others.
-    options = {"format": "pem", "exclude_cn_from_sans": True, **({} if days is None else {"ttl": f"{days * 24}h"})}
-    path = f"{mount}/sign/{role}"
-    outages: list[KeyopsError] = []
-
-    def submit(numbered: tuple[int, str]) -> Mapping | KeyopsError:
-        if outages:  # each remaining CSR would wait for the whole timeout
-            return outages[0]
-        try:
-            return _read_answer(server.submit("post", path, {"csr": numbered[1], **options}), path, numbered[0])
-        except KeyopsError as error:
-            if isinstance(error, VaultUnavailable):
-                outages.append(error)
-            return error
-
-    return _make_result(server.each(submit, asked))
-
-
-def _make_result(outcomes: list[Mapping | KeyopsError]) -> dict:
-    errors = [outcome for outcome in outcomes if isinstance(outcome, KeyopsError)]
-    signed = [outcome for outcome in outcomes if isinstance(outcome, Mapping)]
-    if errors and not signed:
-        raise errors[0]
-    warnings = [" ".join(str(text).split())[:300] for body in signed for text in body.get("warnings") or []]
-    rows = [
-        _make_row(outcome["data"])
-        if isinstance(outcome, Mapping)
-        else {"issued": None, "issued_by": None, "error": str(outcome)}
-        for outcome in outcomes
-    ]
-    result = {"changed": bool(signed), "results": rows, "warnings": list(dict.fromkeys(warnings))}
-    if not errors:
-        return result
-    message = f"{len(errors)} of {len(outcomes)} CSRs were not signed: {errors[0]}"
-    return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
-
-
-def _read_answer(answer: Answer, path: str, number: int) -> Mapping:
-    if answer.status == 403:
-        raise VaultForbidden(
-            f"vault: this credential may not have certificates signed at {path}; name another one for the issuer, or "
-            "grant it that with keyops_vault_pki_roles of the role vault"
-        )
-    if answer.status == 400:
-        raise IssuerRefused(f"requests[{number}]: {path} does not certify it: {answer.errors}")
-    data = answer.body.get("data")
-    if answer.status != 200 or not isinstance(data, Mapping) or not isinstance(data.get("certificate"), str):
-        raise VaultError(
-            f"{path} has not signed requests[{number}] ({answer.status} {answer.errors}); check mount and role, and "
-            "that the engine has an issuer"
-        )
-    return answer.body
-
-
-def _make_row(data: Mapping) -> dict:
-    """The certificate with the chain above it; whoever verifies has the root already."""
-    above = [str(pem) for pem in data.get("ca_chain") or [] if not _is_root(str(pem))]
-    return {"issued": "\n".join([data["certificate"], *above]), "issued_by": data.get("issuing_ca") or None}
-
-
-def _is_root(pem: str) -> bool:
-    try:
-        loaded = x509.load_pem_x509_certificate(pem.encode())
-        return loaded.subject == loaded.issuer
-    except ValueError as error:
-        raise VaultError("the server's PKI engine has a certificate in its chain that cannot be read") from error
+    """The task's result; its vault is a Server."""
+    return pki_engine.sign(task.vault, task.params, task.check_mode)

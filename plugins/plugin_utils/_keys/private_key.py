@@ -94,41 +94,49 @@ def _check_standing(task: ControllerTask, reply: HostReply) -> list[str]:
 def _change_keys(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[HostReply, lost_keys.Belonging]:
     """The host's reply, and what belongs on the host according to the vault and the receipts."""
     if task.policy is None:
-        return _call_host(task, expected)
+        reply, expected = _call_host(task, expected, {})
+        return _confirm(task, reply, expected)
     # Here, so that a play without a policy loads none of it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
     items = task.params["keys"]
     warnings = policy_enforcement.check_private_key(task.policy, items)
-    if policy_enforcement.needs_prediction(task.policy, items):
-        warnings = policy_enforcement.check_private_key(task.policy, items, task.call(None, predicting=True))
-    reply, expected = _call_host(task, expected)
+    announces = policy_enforcement.needs_prediction(task.policy, items)
+    reply, expected = _call_host(task, expected, {"announce": True} if announces else {})
+    if announces:
+        warnings = policy_enforcement.check_private_key(task.policy, items, reply)
+        if "announced" in (reply.relay or {}):
+            reply, expected = _call_host(task, expected, {})
+    reply, expected = _confirm(task, reply, expected)
     warnings = [*warnings, *policy_enforcement.warn_of_kept_modes(task.policy, items, reply)]
     return replace(reply, raw=add_warnings(reply.raw, warnings)), expected
 
 
-def _call_host(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[HostReply, lost_keys.Belonging]:
-    reply = task.call(None, None if task.vault is None else {"belongs": sorted(expected.named), "locate": True})
-    if task.vault is not None and "unlocated" in (reply.relay or {}):
-        expected = expected.including(lost_keys.locate(task.vault, task.host, task.params["keys"], reply))
-        reply = task.call(None, {"belongs": sorted(expected.named)})
-    reply = _confirm(task, reply, {"belongs": sorted(expected.named)})
-    return reply, expected.including(lost_keys.read_receipted(reply))
-
-
-def _confirm(task: ControllerTask, reply: HostReply, relay: dict) -> HostReply:
-    unconfirmed = (reply.relay or {}).get("unconfirmed", [])
-    if not unconfirmed:
-        return reply
+def _call_host(
+    task: ControllerTask, expected: lost_keys.Belonging, relay: dict
+) -> tuple[HostReply, lost_keys.Belonging]:
     if task.vault is None:
-        raise NotArchivedRefused(
-            f"{', '.join(item['key'] for item in unconfirmed)}: a nonsigning key is removed or replaced only when its "
-            "archive is confirmed; give vault:, or destroy_unarchived: true to lose it for good"
-        )
-    archives = confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed])
-    require_archived(unconfirmed, archives)
-    confirmed = {item["key_id"]: item["sealed_key"] for item in unconfirmed}
-    return task.call("confirmed", {**relay, "confirmed": confirmed})
+        return task.call(None, relay or None), expected
+    reply = task.call(None, {**relay, "belongs": sorted(expected.named), "locate": True})
+    if "unlocated" in (reply.relay or {}):
+        expected = expected.including(lost_keys.locate(task.vault, task.host, task.params["keys"], reply))
+        reply = task.call(None, {**relay, "belongs": sorted(expected.named)})
+    return reply, expected
+
+
+def _confirm(
+    task: ControllerTask, reply: HostReply, expected: lost_keys.Belonging
+) -> tuple[HostReply, lost_keys.Belonging]:
+    if unconfirmed := (reply.relay or {}).get("unconfirmed", []):
+        if task.vault is None:
+            raise NotArchivedRefused(
+                f"{', '.join(item['key'] for item in unconfirmed)}: a nonsigning key is removed or replaced only when "
+                "its archive is confirmed; give vault:, or destroy_unarchived: true to lose it for good"
+            )
+        require_archived(unconfirmed, confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed]))
+        confirmed = {item["key_id"]: item["sealed_key"] for item in unconfirmed}
+        reply = task.call("confirmed", {"belongs": sorted(expected.named), "confirmed": confirmed})
+    return reply, expected.including(lost_keys.read_receipted(reply))
 
 
 def require_archived(unconfirmed: Sequence[dict], archives: ConfirmedArchives) -> None:

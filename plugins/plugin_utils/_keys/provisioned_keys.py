@@ -2,173 +2,160 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of provisioned_keys: private_key, key_archive and csr, one after the other.
+"""The controller's half of provisioned_keys: one pass that looks, plans and applies.
 
-Each works as it does alone, but calls the host through ``_Host``. That makes with each call those that come next, and
-keeps their answers: a host that has all its keys is called once, and one that gets new keys three times.
+1. Generate the missing keys. The same call looks at archives, CSRs, certificates and services (host_pass.py).
+2. Archive the nonsigning keys.
+3. Write the CSRs; that of a nonsigning key only after its archive.
+4. Have the certificates issued, validate them, and install them.
+5. Add the new certificates to the archive records.
+
+Each step is its module's own entry file, with all its checks. It plans from the latest look, and calls the host only if
+there is something to apply: a host that has everything is called once, and a new host four times.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_archive, lost_keys, places
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import csr
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import csr, key_certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import private_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass
 
-#: The modules in their order, the member of the result that each has, and its process.
-_STAGES: tuple[tuple[str, str, Callable[[ControllerTask], dict]], ...] = (
-    ("private_key", "generated", private_key.run),
-    ("key_archive", "archived", key_archive.run),
-    ("csr", "requested", csr.run),
-)
+_SKIPPED = {"changed": False, "skipped": True}
 
 
 def run(task: ControllerTask) -> dict:
     """The whole process; returns the task's result.
 
     Raises:
-        HostFailed: with what was done before. After ``KeyLost`` the other keys are done first.
+        HostFailed: with what was done before. After a lost key or a refused certificate, the other keys are done first.
     """
-    if task.params["archive"] and task.vault is None:
+    archived = [item["key"] for item in task.params["archive"]]
+    if archived and task.vault is None:
         raise OptionError(
             "vault: is missing, and there are keys to archive; for the embedded one give vault: {backend: sqlite, "
             "path: /path/to/vault.db} (keyops_vault of the roles)"
         )
-    if task.params["archive"]:
+    if archived:
         key_archive.read_groups(task.params)  # no key is made that nobody could archive
-    if task.vault is not None:
-        task = replace(task, expected=places.find_expected(task.vault, task.host))
-    host = _Host(task)
+    task = replace(task, expected={} if task.vault is None else places.find_expected(task.vault, task.host))
+    belongs = sorted(lost_keys.find_belonging(task.vault, task.host, archived, task.expected).named)
+    host = HostPass(task.call, {module: task.params[option] for module, option in KEYS_OF.items()}, belongs)
     done: dict[str, dict] = {}
-    missing: set[str] = set()
-    for module, name, process in _STAGES:
-        items = task.params[KEYS_OF[module]]
-        if module == "csr":
-            items = [item for item in items if item["key"] not in missing]
-        done[name] = _carry_out(process, _make_part(task, host, module, items)) if items else _SKIPPED
-        if done[name].get("failed") and done[name].get("error_class") != KeyLost.__name__:
-            raise HostFailed(_combine(done, done[name]))
-        missing |= {row["key"] for row in done[name].get("results", ()) if row.get("action") == "lost"}
-        if done[name]["changed"] and not task.check_mode:
-            task = replace(task, expected=None)
-        if task.vault is not None and "lost_keys" in done[name]:
-            receipted = {places.normalize(key): key_id for key, key_id in done[name]["lost_keys"].items()}
-            task = replace(
-                task,
-                expected={**receipted, **lost_keys.find_belonging(task.vault, task.host, [], task.expected).expected},
-            )
-    lost = [result for result in done.values() if result.get("failed")]
-    if lost:
-        raise HostFailed(_combine(done, lost[0]))
-    return _combine(done, {})
+    _run_steps(task, host, done)
+    if undelivered := _catch(host.finish):
+        done["archived"] = {**done["archived"], **undelivered, "changed": True}
+    result = _combine(done)
+    if "certified" in done:
+        look = host.take_look("key_services")
+        is_current = look is not None and look.relay["current"]
+        will_change = result["changed"] or "waiting" in done["certified"]
+        result["services_outdated"] = bool(task.params["serve"]) and (will_change or not is_current)
+    if result.get("failed"):
+        raise HostFailed(result)
+    return result
 
 
-_SKIPPED = {"changed": False, "skipped": True}
+def _run_steps(task: ControllerTask, host: HostPass, done: dict[str, dict]) -> None:
+    """Add each module's result to ``done``."""
+    done["generated"] = generated = _run_module(task, host, "private_key", private_key.run)  # 1
+    if _is_fatal(generated):
+        return
+    task = _update_expected(task, generated)
+    if "lost_keys" in generated:
+        host.leave_out(generated["lost_keys"], ("csr", "key_certificate"))
+
+    done["archived"] = archived = _archive(task, host)  # 2
+    if _is_fatal(archived):
+        return
+    task = _update_expected(task, archived)
+    if "lost_keys" in archived:
+        host.leave_out(archived["lost_keys"], ("key_archive", "csr", "key_certificate"))
+
+    stored = {row["key_id"]: row["sealed_key"] for row in archived.get("results", ()) if row["changed"]}
+    confirmed = None if task.check_mode else stored
+    done["requested"] = _run_module(
+        task, host, "csr", lambda part: csr.run(part, host.take_look("csr"), confirmed)
+    )  # 3
+    if _is_fatal(done["requested"]):
+        return
+
+    done["certified"] = certified = _run_module(  # 4
+        task, host, "key_certificate", lambda part: key_certificate.run(part, host.take_look("key_certificate"))
+    )
+    installed = {row["key"] for row in certified.get("results", ()) if row["changed"]}
+    if not task.check_mode and any(item["key"] in installed for item in host.items["key_archive"]):
+        done["archived"] = _merge_archived(archived, _archive(task, host))  # 5
 
 
-def _make_part(task: ControllerTask, host: _Host, module: str, items: Sequence[dict]) -> ControllerTask:
-    """The task of one module."""
-    own = {name: value for name, value in task.params.items() if name not in KEYS_OF.values()}
-    return replace(task, params={**own, "keys": items}, call=host.caller(module, items))
+def _archive(task: ControllerTask, host: HostPass) -> dict:
+    return _run_module(task, host, "key_archive", lambda part: key_archive.run(part, host.take_look("key_archive")))
 
 
-def _carry_out(process: Callable[[ControllerTask], dict], task: ControllerTask) -> dict:
+def _run_module(task: ControllerTask, host: HostPass, module: str, entry: Callable[[ControllerTask], dict]) -> dict:
+    """The module's result, also if it fails."""
+    if not host.items[module]:
+        return _SKIPPED
+    params = {**task.params, "keys": host.items[module], "presume_requests": task.check_mode}
+    return _catch(lambda: entry(replace(task, params=params, call=host.bind(module))))
+
+
+def _catch(work: Callable[[], dict | None]) -> dict:
     try:
-        return process(task)
+        return work() or {}
     except HostFailed as error:
         return {"changed": False, **error.result}
     except KeyopsError as error:
         return {"changed": False, "failed": True, "msg": str(error), "error_class": type(error).__name__}
 
 
-def _combine(done: Mapping[str, dict], failure: Mapping) -> dict:
-    """The task's result, with the message of the failure if there was one."""
-    failed = {name: failure[name] for name in ("failed", "msg", "error_class") if name in failure}
-    lists = {
-        name: [item for result in done.values() for item in result.get(name) or ()] for name in ("diff", "warnings")
+def _is_fatal(result: Mapping) -> bool:
+    return bool(result.get("failed")) and result.get("error_class") != KeyLost.__name__
+
+
+def _update_expected(task: ControllerTask, result: Mapping) -> ControllerTask:
+    """The task with the keys that belong on the host after this result, which may have changed the vault's note."""
+    if task.vault is None:
+        return task
+    known = None if result["changed"] and not task.check_mode else task.expected
+    if "lost_keys" not in result:
+        return replace(task, expected=known)
+    receipted = {places.normalize(key): key_id for key, key_id in result["lost_keys"].items()}
+    return replace(task, expected={**receipted, **lost_keys.find_belonging(task.vault, task.host, [], known).expected})
+
+
+def _merge_archived(first: dict, second: dict) -> dict:
+    """One result of key_archive, whose rows name the latest revisions."""
+    later = {row["key"]: row for row in second.get("results", ()) if row["changed"] or row["refusal"]}
+    failure = {name: second[name] for name in ("failed", "msg", "error_class") if name in second}
+    return {
+        **first,
+        **failure,
+        "changed": first["changed"] or second["changed"],
+        "results": [later.get(row["key"], row) for row in first["results"]],
+        "diff": [*first.get("diff", ()), *second.get("diff", ())],
+        "warnings": list(dict.fromkeys([*first.get("warnings", ()), *second.get("warnings", ())])),
     }
-    changed = any(result["changed"] for result in done.values())
-    parts = {name: {each: value for each, value in done[name].items() if each != "diff"} for name in done}
-    return {**failed, "changed": changed, **parts, **{name: items for name, items in lists.items() if items}}
 
 
-class _Host:
-    """The host of a task, and what it has answered in advance."""
-
-    def __init__(self, task: ControllerTask) -> None:
-        self._task = task
-        self._answers: list[tuple[dict, HostReply]] = []
-
-    def caller(self, module: str, items: Sequence[dict]) -> Callable[..., HostReply]:
-        """``ControllerTask.call`` of one module, for these keys."""
-        option = KEYS_OF[module]
-        whole = len(items) == len(self._task.params[option])
-
-        def call(step: str | None, relay: object = None, predicting: bool = False, **changed: list) -> HostReply:
-            asked = {"module": module, "step": step, "relay": relay, "predict": False}
-            keys = changed.get("keys", items)
-            if changed or predicting or not whole:
-                return self._call([asked], predicting, option, keys)
-            known = next((answer for question, answer in self._answers if question == asked), None)
-            return known or self._call([asked, *self._list_next(module, step, relay)], False, option, keys)
-
-        return call
-
-    def _call(self, calls: list[dict], predicting: bool, option: str, keys: Sequence[dict]) -> HostReply:
-        """The answer to the first call; those to the others are kept until the host is called again."""
-        # Only the keys that are needed: their passphrases go with them.
-        needless: dict[str, Sequence[dict]] = {
-            name: [] for module, name in KEYS_OF.items() if module not in {call["module"] for call in calls}
-        }
-        options = {**needless, option: keys}
-        reply = self._task.call("calls", {"calls": calls}, predicting=predicting, **options)
-        first, *others = reply.relay["replies"]
-        if first.get("failed"):
-            raise HostFailed(first)
-        self._answers = [
-            (
-                {**call, "predict": False, "relay": None if call["module"] == "csr" else call["relay"]},
-                _as_reply(answer, ()),
-            )
-            for call, answer in zip(calls[1:], others)
-            if self._holds(call, answer)
-        ]
-        return _as_reply(first, reply.raw.get("warnings") or ())
-
-    def _holds(self, call: dict, answer: dict) -> bool:
-        """Whether the module would answer the same when it is called for good."""
-        if answer.get("failed"):
-            return False
-        return not call["predict"] or self._task.check_mode or not (answer["changed"] or answer.get("warnings"))
-
-    def _list_next(self, module: str, step: str | None, relay: Any) -> list[dict]:
-        """What the modules behind this one ask first, unless there is something to do before."""
-        calls = []
-        if module == "private_key" and self._task.params["archive"]:
-            keys = [item["key"] for item in self._task.params["archive"]]
-            belongs = sorted(
-                lost_keys.find_belonging(self._task.vault, self._task.host, keys, self._task.expected).named
-            )
-            calls.append({"module": "key_archive", "step": "facts", "relay": {"belongs": belongs}, "predict": False})
-        if module != "csr" and step in (None, "facts", "receipt") and self._task.params["request"]:
-            asks = "ask" if self._task.vault is not None else None
-            calls.append({"module": "csr", "step": asks, "relay": None, "predict": True})
-            if step == "receipt" and self._task.policy is None:
-                # The vault has these archives: their keys may be certified at once. A policy is asked before.
-                confirmed = {receipt["key_id"]: receipt["sealed_key"] for receipt in relay["receipts"]}
-                calls[-1].update(relay={"confirmed": confirmed}, predict=False)
-        return calls
-
-
-def _as_reply(answer: Mapping, warnings: Sequence[str]) -> HostReply:
-    raw = {name: value for name, value in answer.items() if name != "relay"}
-    if warnings := [*(raw.get("warnings") or ()), *warnings]:
-        raw["warnings"] = warnings
-    return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], raw)
+def _combine(done: Mapping[str, dict]) -> dict:
+    """The task's result. Two modules report a lost key, and it is named once."""
+    lists = {name: [item for part in done.values() for item in part.get(name) or ()] for name in ("diff", "warnings")}
+    result = {
+        "changed": any(part["changed"] for part in done.values()),
+        **{name: {member: value for member, value in part.items() if member != "diff"} for name, part in done.items()},
+        **{name: items for name, items in lists.items() if items},
+    }
+    failed = [part for part in done.values() if part.get("failed")]
+    failures = [*filter(_is_fatal, failed), *[part for part in failed if not _is_fatal(part)][:1]]
+    if not failures:
+        return result
+    error_class = {"error_class": failures[0]["error_class"]} if "error_class" in failures[0] else {}
+    return {**result, "failed": True, "msg": ". ".join(str(part.get("msg")) for part in failures), **error_class}

@@ -7,8 +7,7 @@
 Only tasks with a policy come here: a play without one loads none of these files.
 
 The options are judged first, without the host. Some facts only the host knows: the usage of an existing key, the owner
-of a new file. They are judged after a call that changes nothing: the module in check mode, or the first step of
-key_archive.
+of a new file. They are judged after a call that changes nothing: a prediction, or the first step of key_archive.
 """
 
 from __future__ import annotations
@@ -146,7 +145,7 @@ def _judge_predicted(policy: Policy, items: Sequence[dict], reply: HostReply) ->
     going = {item["key"] for item in (reply.relay or {}).get("unconfirmed", [])}
     violations: PlacedViolations = []
     for item, row in zip(items, reply.results):
-        if row["state"] == "present" and row["key"] not in going:
+        if row["state"] == "present" and row["action"] != "lost" and row["key"] not in going:
             broken = list(policy_judge.judge_algorithm(policy, row["usage"], row["algorithm"]))
             if not _is_on_token(row["key"]):
                 facts = {"owner": row["owner"], "group": row["group"], "encrypted": row["encrypted"]}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# issue.yml withdraws the challenges, once the certificates are installed.
+# DNS-01. issue.yml withdraws the challenges, once the certificates are installed.
 - name: Forget the orders of the previous issuer
   ansible.builtin.set_fact:
     __keyops_acme_orders: {}
@@ -16,7 +16,7 @@
         orders: >-
           {%- set orders = [] -%}
           {%- for wanted, found in __keyops_uncertified -%}
-          {%- set dummy = orders.append({'request': found.request, 'replaces': (__keyops_renewal_ids | default({})).get(wanted.key)}) -%}
+          {%- set dummy = orders.append({'request': found.request, 'replaces': wanted.get('replaces')}) -%}
           {%- endfor -%}
           {{ orders }}
       register: __keyops_acme_orders
@@ -24,9 +24,11 @@
       failed_when: __keyops_acme_orders is not changed
 
     - name: Publish the challenges
-      ansible.builtin.include_tasks: acme_challenges.yml
+      ansible.builtin.include_tasks: "{{ __keyops_asked.settings.dns_tasks }}"
       vars:
-        __keyops_challenge_state: present
+        keyops_dns_challenge:
+          state: present
+          records: "{{ __keyops_challenges }}"
       when: __keyops_challenges | length > 0
 
     - name: Have the challenges validated, and fetch the certificates

@@ -4,15 +4,14 @@
 ---
 # Per issuer: its kind, its settings, and the certificates that are wanted of it.
 __keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer, true) }}"
-# Those of one issuer that are missing, as pairs: what is wanted, and what the host has.
+# Those that wait for one issuer, as pairs: what is wanted, and what the host has.
 __keyops_uncertified: >-
-  {{ __keyops_issuers | map(attribute='certificates') | flatten(levels=1) | zip(__keyops_certificates.results)
-     | selectattr('1.changed')
-     | selectattr('0.certificate', 'in', dict.fromkeys(__keyops_asked.certificates | map(attribute='certificate'))) | list }}
+  {{ __keyops_asked.certificates | selectattr('certificate', 'in', dict.fromkeys(__keyops_waiting_rows | map(attribute='certificate')))
+     | zip(__keyops_waiting_rows | selectattr('certificate', 'in', dict.fromkeys(__keyops_asked.certificates | map(attribute='certificate'))))
+     | list }}
 # The keys among them that a failed task has left without a certificate.
 __keyops_unissued: >-
   {{ __keyops_uncertified | map('first') | zip_longest(__keyops_issued.results | default([]), fillvalue={'issued': none})
      | rejectattr('1.issued') | map(attribute='0.key') }}
 # What an ACME server wants published.
 __keyops_challenges: "{{ __keyops_acme_orders.results | default([]) | map(attribute='challenges') | flatten | unique(case_sensitive=true) }}"
-__keyops_challenge_dir: "{{ __keyops_asked.settings.webroot }}/.well-known/acme-challenge"

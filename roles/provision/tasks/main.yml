@@ -2,23 +2,27 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# What few hosts have is in files of its own: a task that is skipped costs a tenth of a ping, for each host.
-- name: Prepare
-  ansible.builtin.include_tasks: before.yml
-  when: >-
-    keyops_strict | bool or keyops_policy is defined or keyops_tokens | length > 0 or keyops_exports | default([]) | length > 0
+# Even a skipped task costs each host time and a line of output, so all that only some hosts need is in rest.yml.
+- name: Refuse mistakes in the inventory
+  keyops.lifecycle.inventory_check:
+    strict: true
+  run_once: true
+  when: keyops_strict | bool
 
-- name: Generate, archive, request
-  ansible.builtin.import_tasks: keys.yml
+- name: Provision
+  block:
+    - name: Make the pass
+      ansible.builtin.import_tasks: keys.yml
+      when: not (__keyops_prepares | bool)
+  always:
+    - name: Do the work that needs tasks of its own
+      ansible.builtin.include_tasks: rest.yml
+      when: >-
+        (__keyops_provisioned is skipped and __keyops_prepares | bool)
+        or (__keyops_provisioned is failed and __keyops_provisioned is changed)
+        or __keyops_waiting | length > 0 or __keyops_provisioned.services_outdated | default(false)
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true
   when: not (keyops_strict | bool)
-
-- name: Finish
-  ansible.builtin.include_tasks: after.yml
-  when: >-
-    __keyops_generated.error_class | default('') == 'KeyLost'
-    or __keyops_present_keys | keyops.lifecycle.by_issuer(keyops_issuer) | length > 0
-    or __keyops_present_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0

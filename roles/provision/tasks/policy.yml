@@ -10,10 +10,4 @@
       The policy wants these keys archived, and nobody would do it: {{ __keyops_unarchived | join(', ') }}. Give
       keyops_recovery_groups, and remove archive: false from these keys in keyops_keys; or let the policy allow it.
     quiet: true
-  vars:
-    __keyops_to_archive: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
-    __keyops_unarchived: >-
-      {{ keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key')
-         | difference(__keyops_to_archive | map(attribute='key')) }}
-  # The next task reports an empty policy file.
-  when: keyops_policy | default(none) not in [none, '']
+  when: keyops_policy is defined

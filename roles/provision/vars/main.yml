@@ -2,8 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The keys that are not here: delivered, or lost.
-__keyops_left_out: >-
-  {{ __keyops_delivered_keys | default([])
-     + (__keyops_generated.results | default([]) | selectattr('action', 'eq', 'lost') | map(attribute='key') | list) }}
-__keyops_present_keys: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_left_out)) }}"
+__keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([]))) }}"
+__keyops_archivable: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
+__keyops_served: "{{ keyops_keys | keyops.lifecycle.key_options('key_services', keyops_issuer, keyops_rotation_notify is defined) }}"
+__keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
+__keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
+# The keys that the policy wants archived, and that nobody would archive. The modules report an empty policy file.
+__keyops_unarchived: >-
+  {{ [] if keyops_policy | default(none) in [none, ''] else
+     keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key')
+     | difference(keyops_keys | keyops.lifecycle.key_options('key_archive') | map(attribute='key') if keyops_recovery_groups else []) }}
+__keyops_prepares: "{{ keyops_tokens | length > 0 or __keyops_delivers | bool or __keyops_unarchived | length > 0 }}"

@@ -2,54 +2,33 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+# Even a skipped task costs each host time and a line of output, so the work is in rotate.yml.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: true
   run_once: true
   when: keyops_strict | bool
 
-- name: See that each path of keyops_rotate_only is one of keyops_keys
-  ansible.builtin.include_tasks: only.yml
-  when: keyops_rotate_only | length > 0
+- name: See which keys are due
+  keyops.lifecycle.key_rotation_info:
+    keys: "{{ __keyops_rotation_keys }}"
+    key_ids: "{{ keyops_rotate_key_ids }}"
+    before: "{{ keyops_rotate_before | default(omit) }}"
+    ahead: "{{ keyops_rotate_ahead }}"
+    keep: "{{ keyops_rotate_keep | default(omit) }}"
+    vault: "{{ keyops_vault | default(omit) }}"
+    policy: "{{ keyops_policy | default(omit) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: keyops_rotation
+  when: __keyops_rotation_keys | length > 0
 
-- name: Compare with the policy
-  ansible.builtin.import_role:
-    name: keyops.lifecycle.provision
-    tasks_from: policy.yml
-
-- name: See what is due
-  ansible.builtin.import_tasks: plan.yml
-
-- name: Renew the certificates of keys that stay
-  ansible.builtin.include_tasks: renew.yml
-  when: __keyops_renewed_keys | length > 0
-
-- name: Make, archive and certify the new keys
-  ansible.builtin.include_tasks: successors.yml
-  when: __keyops_successors | length > 0
-
-- name: Let them take their places, and notify the services
-  ansible.builtin.include_tasks: switch.yml
-  when: __keyops_switching | bool
-
-- name: Bring the services up to date
-  ansible.builtin.include_role:
-    name: keyops.lifecycle.services
-    tasks_from: update.yml
-  when: __keyops_has_services | bool and not (__keyops_switching | bool)
-
-- name: Remove the old keys whose time is over
-  ansible.builtin.include_tasks: retire.yml
-  when: __keyops_retired | length > 0
-  vars:
-    __keyops_retired: "{{ keyops_rotation.results | default([]) | map(attribute='old') | flatten | selectattr('retire') }}"
+- name: Rotate
+  ansible.builtin.include_tasks: rotate.yml
+  when: >-
+    keyops_rotation.results | default([]) | rejectattr('state', 'eq', 'current') | length > 0 or __keyops_retired | length > 0
+    or keyops_rotate_only | length > 0 or keyops_rotate_key_ids | length > 0 or keyops_policy is defined or __keyops_has_services | bool
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true
   when: not (keyops_strict | bool)
-
-- name: Stop where a key is lost, shared, or cannot be renewed
-  ansible.builtin.fail:
-    msg: "{{ __keyops_left_undone | join('. ') }}"
-  when: __keyops_left_undone | length > 0

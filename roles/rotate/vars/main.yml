@@ -26,7 +26,14 @@ __keyops_left_undone: >-
        | product(['is due again, since this run only finished an earlier rotation. Run it once more']) | map('join', ' ') | list
      + __keyops_renewed_paths | difference(__keyops_renewed_keys | map(attribute='key'))
        | product(['must be renewed, but has no request and issuer. Give them, or replace its certificate yourself']) | map('join', ' ') | list }}
-# By the path of a key and of its successor, the certificate that an ACME order replaces. The role certify reads it.
+# By the path of a key and of its successor, the certificate that an ACME order replaces.
 __keyops_renewal_ids: >-
   {{ keyops_rotation.results | default([]) | items2dict('key', 'renewal_id')
      | combine(keyops_rotation.results | default([]) | items2dict('next', 'renewal_id')) }}
+__keyops_certifiable: >-
+  {%- set items, ids = [], __keyops_renewal_ids -%}
+  {%- for item in __keyops_successors + __keyops_renewed_keys -%}
+  {%- set dummy = items.append(item | combine({'replaces': ids.get(item.key)})) -%}
+  {%- endfor -%}
+  {{ items }}
+__keyops_retired: "{{ keyops_rotation.results | default([]) | map(attribute='old') | flatten | selectattr('retire') }}"

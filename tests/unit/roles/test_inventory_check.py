@@ -22,18 +22,15 @@ ROLES = sorted({*(CHECKOUT / "roles").glob("*/tasks/main.yml")} - {CHECKOUT / "r
 PLAYBOOKS = sorted((CHECKOUT / "playbooks").glob("*.yml"))
 
 
-def checks(path: Path, tasks: list[dict]) -> bool:
+def checks(tasks: list[dict]) -> bool:
     """Whether these tasks begin with the refusal and warn behind their work, before what may fail."""
-    if included := tasks[0].get("ansible.builtin.include_tasks"):
-        assert "keyops_strict | bool or" in tasks[0]["when"]
-        tasks = [*yaml.safe_load((path.parent / included).read_text()), *tasks[1:]]
-    last = [task for task in tasks if "ansible.builtin.fail" not in task and task["name"] != "Finish"][-1]
+    last = [task for task in tasks if "ansible.builtin.fail" not in task][-1]
     return tasks[0].get(CHECK) == {"strict": True} and CHECK in last and last[CHECK] is None
 
 
 @pytest.mark.parametrize("path", ROLES, ids=lambda path: path.parts[-3])
 def test_roles_check(path: Path) -> None:
-    assert checks(path, yaml.safe_load(path.read_text()))
+    assert checks(yaml.safe_load(path.read_text()))
 
 
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
@@ -41,7 +38,7 @@ def test_playbooks_check_or_run_a_role_that_does(path: Path) -> None:
     play = yaml.safe_load(path.read_text())[-1]
     if imported := play.get("ansible.builtin.import_playbook"):
         play = yaml.safe_load(path.with_name(imported).read_text())[-1]
-    assert "roles" in play or re.search("(include|import)_role", str(play["tasks"])) or checks(path, play["tasks"])
+    assert "roles" in play or re.search("(include|import)_role", str(play["tasks"])) or checks(play["tasks"])
 
 
 @pytest.mark.parametrize("strict", [False, True])

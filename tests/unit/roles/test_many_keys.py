@@ -47,8 +47,7 @@ def recovered(keys: list[dict]) -> dict:
 def certified(keys: list[dict]) -> dict:
     """All of them want a certificate of one issuer."""
     asked = {"certificates": keys}
-    results = {"results": [{"changed": True}] * len(keys)}
-    return {"__keyops_issuers": [asked], "__keyops_asked": asked, "__keyops_certificates": results}
+    return {"__keyops_asked": asked, "__keyops_waiting_rows": keys}
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,8 @@ name. Step ``write``: the relay is ``{"write": [{"path", "content", "digest", "a
 "refused": [...]}``, and the results are ``{"path", "replaced"}``. A file is replaced whole, and only while it is as it
 was looked at. The certificate that it had is kept first (installed_certificates.py). The relay that comes back has the
 note of each refused reply by its path (refused_replies.py).
+
+Steps ``publish`` and ``withdraw``: the relay is ``{"webroot", "challenges"}`` (webroot_challenges.py).
 """
 
 from __future__ import annotations
@@ -48,6 +50,13 @@ _MODE = 0o644
 
 def run(task: HostTask) -> FlowResult:
     """See the module's docstring."""
+    if task.step in ("publish", "withdraw"):
+        # Not at the top: only an ACME order needs it.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import webroot_challenges
+
+        change = webroot_challenges.publish if task.step == "publish" else webroot_challenges.withdraw
+        change(task.relay["webroot"], task.relay["challenges"])
+        return FlowResult(False, [])
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == "write":
         for refused in task.relay["refused"]:

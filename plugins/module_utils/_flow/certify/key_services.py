@@ -11,6 +11,8 @@
    ``notified``, so a run that is killed or whose reload fails leaves the work to the next one.
 4. A key that is seen for the first time is pending only if this collection installed its certificate, or the task says
    that it has changed. Adopting a host restarts nothing.
+
+The relay ``{"current": true}`` tells provisioned_keys that there was nothing to write or report.
 """
 
 from __future__ import annotations
@@ -71,7 +73,9 @@ def run(task: HostTask) -> FlowResult:
         kept = [file for dummy, old in copies for file in installed_certificates.make_copy(state_dir, old)]
         installed_certificates.store(kept)
         _files.replace_all([new for new, dummy in copies], [old.file if old else None for dummy, old in copies])
-    rows = [_compare(key, task, state_dir) for key in keys]
+    compared = [_compare(key, task, state_dir) for key in keys]
+    rows = [row for row, dummy in compared]
+    is_current = not (copies or warnings) and all(is_noted and not row["pending"] for row, is_noted in compared)
     diff = [
         {
             "before_header": new.path,
@@ -81,7 +85,7 @@ def run(task: HostTask) -> FlowResult:
         }
         for new, old in copies
     ]
-    return FlowResult(bool(copies), rows, diff, warnings=warnings)
+    return FlowResult(bool(copies), rows, diff, {"current": is_current}, warnings=warnings)
 
 
 def _check_paths(items: Sequence[dict]) -> None:
@@ -149,8 +153,8 @@ def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
     return x509.load_der_x509_certificate(issuer).subject == x509.load_der_x509_certificate(leaf).issuer
 
 
-def _compare(key: _Key, task: HostTask, state_dir: str) -> dict:
-    """The row of a key; notes what the services know."""
+def _compare(key: _Key, task: HostTask, state_dir: str) -> tuple[dict, bool]:
+    """The row of a key, and whether its note was current; notes what the services know."""
     name = key.item["key"]
     path = os.path.join(state_dir, "served", note_name(name))
     known = _read_note(path)
@@ -167,7 +171,7 @@ def _compare(key: _Key, task: HostTask, state_dir: str) -> dict:
     if note != known and not task.check_mode:
         _files.make_private_folder(os.path.dirname(path))
         _files.replace(_files.NewFile(path, canonical.dumps(note)))
-    return {
+    row = {
         **{option: key.item[option] for option in ("key", "certificate", "reload", "restart")},
         "key_id": key.key_id or None,
         "old_key_id": note["key_id"] or None,
@@ -175,6 +179,7 @@ def _compare(key: _Key, task: HostTask, state_dir: str) -> dict:
         "changed": bool(key.copies),
         "pending": is_pending,
     }
+    return row, note == known
 
 
 def _read_note(path: str) -> dict | None:

@@ -54,15 +54,22 @@ def run(task: HostTask) -> FlowResult:
             crl = Crl(authority, records, params["crl_days"])
             revocations = records.read_revocations()
             crl.check_complete(revocations)
-            builders = _make_builders(authority, params, list(revocations.values()))  # 1
-            signed = [None if task.check_mode else certificate_signature.sign(builder, key) for builder in builders]
+            builders, errors = _make_builders(authority, params, list(revocations.values()))  # 1
+            signed = {
+                number: certificate_signature.sign(builder, key)
+                for number, builder in builders.items()
+                if not task.check_mode
+            }
             refreshes = writes and authority.may_sign_crls and crl.is_due(revocations)
             if writes:  # 2
-                records.add_issued(filter(None, signed))
+                records.add_issued(signed.values())
             if refreshes:
                 crl.write(revocations, key)
-    rows = [_make_row(certificate, authority) for certificate in signed]
-    return FlowResult(bool(signed) or refreshes, rows, warnings=warnings)
+    rows = [
+        {**_make_row(signed.get(number), authority), **({"error": errors[number]} if number in errors else {})}
+        for number in range(len(params["requests"]))
+    ]
+    return FlowResult(bool(builders) or refreshes, rows, warnings=warnings)
 
 
 def _check_records(records: Records, params: dict) -> list[str]:
@@ -78,21 +85,26 @@ def _check_records(records: Records, params: dict) -> list[str]:
     return []
 
 
-def _make_builders(authority: Authority, params: dict, revocations: list[Revocation]) -> list[x509.CertificateBuilder]:
+def _make_builders(
+    authority: Authority, params: dict, revocations: list[Revocation]
+) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
+    """By the number of its CSR, each certificate to sign, and each refusal."""
     compromised = {one.key_id: one for one in revocations if one.reason == KEY_COMPROMISE}
-    links, builders = make_links(params), []
+    links, builders, errors = make_links(params), {}, {}
     for number, pem in enumerate(params["requests"]):
         try:
             key_id, builder = authority.certificate(pem, params["days"], links)
+            if key_id in compromised:
+                raise IssuerRefused(
+                    f"the key {key_id[:16]}... was revoked as compromised at {compromised[key_id].revoked_at}, and is "
+                    "never certified again; replace the key"
+                )
+            builders[number] = builder
         except IssuerRefused as error:
-            raise IssuerRefused(f"requests[{number}]: {error}") from error
-        if key_id in compromised:
-            raise IssuerRefused(
-                f"requests[{number}]: the key {key_id[:16]}... was revoked as compromised at "
-                f"{compromised[key_id].revoked_at}, and is never certified again; replace the key"
-            )
-        builders.append(builder)
-    return builders
+            if params["on_refusal"] == "fail":
+                raise IssuerRefused(f"requests[{number}]: {error}") from error
+            errors[number] = str(error)
+    return builders, errors
 
 
 def _make_row(certificate: x509.Certificate | None, authority: Authority) -> dict:

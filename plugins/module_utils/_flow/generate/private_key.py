@@ -49,6 +49,9 @@ def run(task: HostTask) -> FlowResult:
     task's relay names the places where an archived key belongs. With the step ``prove`` and the relay
     ``{"prove": [key_id]}`` nothing is changed either, and the proofs of existing keys come back.
 
+    With ``"announce"``, a change is only predicted, so that the controller can compare it with a policy; the result's
+    relay is then ``{"announced": true}``.
+
     With ``"locate"``, ``"certificates"`` in the result's relay has those of the keys that stay.
 
     ``"receipted": {key reference: key_id}`` in the result's relay names the missing keys that receipts expect. If the
@@ -79,6 +82,10 @@ def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: s
     question = question or _require_confirmed(decisions, task)  # 4
     if question:
         return FlowResult(False, [report.report_unchanged(decision) for decision in decisions], relay=question)
+    if relay.get("announce") and not task.check_mode:
+        predicted = [report.report_predicted(decision).row for decision in decisions]
+        if any(row["changed"] for row in predicted):
+            return FlowResult(False, predicted, relay={"announced": True})
     proofs: dict[str, str] = {}
     if task.check_mode:
         outcomes = [report.report_predicted(decision) for decision in decisions]

@@ -2,15 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Provisioning in one pass: several calls of private_key, key_archive and csr in one process, one after the other.
-
-Each works as it does in a process of its own. The first that fails is the last.
-"""
+"""Several steps of the single modules in one process. Each works as it does alone; the first that fails is the last."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -18,32 +15,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._options import K
 
 
 def run(task: HostTask) -> FlowResult:
-    """Make the calls of the relay.
+    """Run the steps of the relay.
 
-    Relay in: ``{"calls": [{"module", "step", "relay", "predict"}]}``; ``predict`` calls the module in check mode.
+    Relay in: ``{"steps": [{"module", "step", "relay", "predict"}]}``; ``predict`` runs a step in check mode.
     Relay out: ``{"replies": [...]}``, in the same order: what each module returned, its relay included.
     """
     replies: list[dict] = []
-    for call in task.relay["calls"]:
-        replies.append(_carry_out(task, call))
+    for step in task.relay["steps"]:
+        replies.append(_run_step(task, step))
         if replies[-1].get("failed"):
             break
-    changed = any(reply["changed"] for reply, call in zip(replies, task.relay["calls"]) if not call["predict"])
+    changed = any(reply["changed"] for reply, step in zip(replies, task.relay["steps"]) if not step["predict"])
     return FlowResult(changed, [], relay={"replies": replies})
 
 
-def _carry_out(task: HostTask, call: dict) -> dict:
-    module = call["module"]
-    own = {name: value for name, value in task.params.items() if name not in KEYS_OF.values()}
+def _run_step(task: HostTask, step: dict) -> dict:
+    module = step["module"]
+    params = {**task.params, "keys": task.params[KEYS_OF[module]], "changed_keys": [], "notified": []}
     part = replace(
-        task,
-        params={**own, "keys": task.params[KEYS_OF[module]]},
-        check_mode=task.check_mode or call["predict"],
-        step=call["step"],
-        relay=call["relay"],
+        task, params=params, check_mode=task.check_mode or step["predict"], step=step["step"], relay=step["relay"]
     )
     try:
-        result = _flow_of(module)(part)
+        result = _load_flow(module)(part)
     except KeyopsError as error:
         return {"failed": True, "changed": False, "msg": str(error), "error_class": type(error).__name__}
     shown = {"diff": result.diff} if result.diff else {}
@@ -52,8 +45,8 @@ def _carry_out(task: HostTask, call: dict) -> dict:
     return {**result.extra, **shown, **noted, **returned}
 
 
-def _flow_of(module: str) -> Any:
-    # Not at the top: a host that has no keys to archive or to certify loads nothing of it.
+def _load_flow(module: str) -> Callable[[HostTask], FlowResult]:
+    # Not at the top: a call loads only the flows of its steps.
     if module == "private_key":
         from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key
 
@@ -62,6 +55,14 @@ def _flow_of(module: str) -> Any:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import key_archive
 
         return key_archive.run
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import csr
+    if module == "csr":
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import csr
 
-    return csr.run
+        return csr.run
+    if module == "key_certificate":
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import key_certificate
+
+        return key_certificate.run
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import key_services
+
+    return key_services.run

@@ -60,6 +60,11 @@ class OpenBaoVault(Vault):
         self._writable = writable
         self._is_known = False
 
+    @property
+    def server(self) -> Server:
+        """The logged-in client, which an issuer without a credential of its own shares."""
+        return self._server
+
     def close(self) -> None:
         self._server.close()
 

@@ -2,21 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Refuse mistakes in the inventory
-  keyops.lifecycle.inventory_check:
-    strict: true
-  run_once: true
-  when: keyops_strict | bool
-
 - name: Compare with the policy
   ansible.builtin.import_tasks: policy.yml
 
-- name: Make tokens
-  ansible.builtin.include_tasks: tokens.yml
+- name: Create the missing tokens
+  keyops.lifecycle.hsm_token:
+    tokens: "{{ keyops_tokens }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: __keyops_made_tokens
   when: keyops_tokens | length > 0
 
 - name: Leave out the keys that were delivered
   ansible.builtin.include_role:
     name: keyops.lifecycle.deliver
     tasks_from: delivered.yml
-  when: keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool
+  when: __keyops_delivers | bool
+
+- name: Make the pass
+  ansible.builtin.import_tasks: keys.yml

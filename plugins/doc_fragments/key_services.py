@@ -1,0 +1,50 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The option keys of key_services, which provisioned_keys shares."""
+
+from __future__ import annotations
+
+
+class ModuleDocFragment:
+    DOCUMENTATION = r"""
+options:
+  keys:
+    description: The keys.
+    type: list
+    elements: dict
+    required: true
+    suboptions:
+      key:
+        description: Key reference. A key on a token is known only by its certificate.
+        type: str
+        required: true
+      passphrase:
+        description: Passphrase of the key file, or password of the keystore.
+        type: str
+      certificate:
+        description: Absolute path of the certificate, followed by its chain. It may be the key's own file.
+        type: path
+      leaf:
+        description: Absolute path for a copy of the certificate alone.
+        type: path
+      chain:
+        description:
+          - Absolute path for a copy of the chain alone.
+          - If O(keys[].certificate) has none, the chain in this file is kept as long as it names the issuer.
+        type: path
+      fullchain:
+        description: Absolute path for a copy of both.
+        type: path
+      reload:
+        description: Names of the services to reload, for the results.
+        type: list
+        elements: str
+        default: []
+      restart:
+        description: Names of the services to restart, for the results.
+        type: list
+        elements: str
+        default: []
+"""

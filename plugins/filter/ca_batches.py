@@ -1,0 +1,72 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""ca_batches: which host of a play submits whose CSRs, so that a CA is called once for all of them."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: ca_batches
+short_description: Combine the CSRs that the hosts of a play have for the same CA
+version_added: 1.0.0
+description:
+  - The first host that waits for a CA submits the CSRs of all hosts.
+  - The role P(keyops.lifecycle.certify#role) uses this filter.
+author: keyops.lifecycle maintainers (@keyops)
+positional: hostvars, host
+options:
+  _input:
+    description: The names of the hosts that run the task together.
+    type: list
+    elements: str
+    required: true
+  hostvars:
+    description: The variable C(hostvars), in which the role has noted what each host waits for.
+    type: dict
+    required: true
+  host:
+    description: The name of the current host.
+    type: str
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Show who submits this host's CSRs
+  ansible.builtin.debug:
+    msg: "{{ ansible_play_batch | keyops.lifecycle.ca_batches(hostvars, inventory_hostname) }}"
+"""
+
+RETURN = r"""
+_value:
+  description: >-
+    For each CA that the current host waits for, the C(leader) who submits, the path of one C(certificate) of the
+    current host, and the C(requests) that the current host submits.
+  type: list
+  elements: dict
+"""
+
+from collections.abc import Mapping, Sequence
+
+
+def ca_batches(hosts: Sequence[str], hostvars: Mapping, host: str) -> list[dict]:
+    """Only a leader reads the variables of all hosts; the others stop at their leader."""
+
+    def list_requests(name: str, batch: str) -> list[str]:
+        return [row["request"] for row in hostvars[name].get("__keyops_at_cas", ()) if row["batch"] == batch]
+
+    peers = hosts if host in hosts else [host]  # a host that has failed is no longer in the batch
+    batches = []
+    for batch, row in {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}.items():
+        leader = next(name for name in peers if list_requests(name, batch))
+        requests = [text for name in peers for text in list_requests(name, batch)] if leader == host else []
+        batches.append({"leader": leader, "certificate": row["certificate"], "requests": list(dict.fromkeys(requests))})
+    return batches
+
+
+class FilterModule:
+    """The filters of this file."""
+
+    def filters(self) -> dict:
+        """Name to function."""
+        return {"ca_batches": ca_batches}

@@ -1,0 +1,41 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validates options against an argument spec. No message quotes a secret."""
+
+from __future__ import annotations
+
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible.module_utils.errors import UnsupportedError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+
+
+def read(spec: dict, given: dict) -> tuple[dict, list[str]]:
+    """The options with their defaults, and warnings about those that may not mean what was typed.
+
+    Raises:
+        OptionError: an option is invalid.
+    """
+    for name, secret in _masking.find_secrets(spec, given):
+        # Converted, 0123 would be another passphrase than the one that was written.
+        if not isinstance(secret, str) or secret == _masking.MASK:
+            raise OptionError(f"{name}: it must be a text, so put it in quotes (and a masked one is no passphrase)")
+    options, warnings = typed.read(spec, given)
+    validation = ArgumentSpecValidator(spec).validate(options)
+    if validation.error_messages:
+        # Validated once more without secrets, which Ansible's messages quote.
+        masked = ArgumentSpecValidator(spec).validate(_masking.mask(spec, options))
+        raise OptionError("; ".join(map(_make_validation_message, masked.errors)) or "a secret is malformed")
+    return validation.validated_parameters, [*warnings, *_mistaken_secrets.make_warnings(spec, given)]
+
+
+def _make_validation_message(error: Exception) -> str:
+    """Ansible's message about a wrong option; of an unsupported option it names only the supported ones."""
+    message = str(error)
+    if isinstance(error, UnsupportedError) and "nsupported" not in message:
+        return f"unsupported option {message}"
+    return message

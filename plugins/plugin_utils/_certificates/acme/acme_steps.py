@@ -1,0 +1,52 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The two steps of ACME issuance. The challenges are published between them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_ordering
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import open_account
+
+
+def place_orders(settings: Mapping, orders: Iterable[Mapping], check_mode: bool = False) -> dict:
+    """The result of acme_order; registers the account if it is new. If only some are placed, a failure has them."""
+    kind = acme_ordering.choose_challenge(settings)
+    empty: dict = {"request": None, "url": None, "challenges": []}
+    with open_account(settings) as account:
+
+        def order(item: Mapping) -> dict:
+            csr = acme_ordering.read_csr(item["request"], kind)
+            if check_mode:
+                return {**empty, "request": item["request"]}
+            account.register()
+            url = acme_ordering.place(account, csr, item["replaces"])
+            challenges = acme_ordering.list_challenges(account, csr, url, kind)
+            return {"request": item["request"], "url": url, "challenges": challenges}
+
+        return acme_ordering.process_each(account, orders, order, empty)
+
+
+def complete_orders(settings: Mapping, orders: Iterable[Mapping], check_mode: bool = False) -> dict:
+    """The result of acme_certificates. If only some are issued, a failure has them."""
+    kind = acme_ordering.choose_challenge(settings)
+    with open_account(settings) as account:
+
+        def complete(order: Mapping) -> dict:
+            if order.get("error"):
+                raise IssuerRefused(str(order["error"]))
+            if check_mode:
+                return {"issued": None}
+            if not order.get("request") or not order.get("url"):
+                raise OptionError("orders: give the results of acme_order unchanged")
+            csr = acme_ordering.read_csr(str(order["request"]), kind)
+            if not account.find():
+                raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
+            acme_ordering.validate(account, csr, order["url"], kind)
+            return {"issued": acme_ordering.finalize(account, csr, order["url"])}
+
+        return acme_ordering.process_each(account, orders, complete, {"issued": None})

@@ -1,0 +1,19 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Sign on the CA's host
+  ansible.builtin.include_tasks: sign_batch.yml
+  when: "'host' in __keyops_ca"
+
+- name: Sign on the controller, as the user who runs the play
+  ansible.builtin.include_tasks: sign_batch.yml
+  vars:
+    ansible_become: false  # overrides the inventory's variable, which the keyword does not
+  when: "'host' not in __keyops_ca"
+
+- name: Keep the replies for the other hosts
+  ansible.builtin.set_fact:
+    __keyops_led: >-
+      {{ __keyops_led | combine(dict(__keyops_batch.requests | zip_longest(
+           __keyops_ca_result.results | default([]), fillvalue={'issued': none, 'error': __keyops_ca_result.msg | default('')}))) }}

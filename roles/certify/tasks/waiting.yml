@@ -1,0 +1,30 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# For the issuers that key_certificate cannot call itself. Takes __keyops_waiting_rows, its return value, and optionally
+# __keyops_recorded_keys, the items of key_archive whose records get the new certificates.
+- name: Have each CA sign for all hosts at once
+  ansible.builtin.include_tasks: batches.yml
+  when: __keyops_waiting_rows | selectattr('batch') | length > 0
+
+# By number: Ansible hands the items of a loop to callbacks, and an issuer may have a passphrase.
+- name: Get the certificates of each issuer
+  ansible.builtin.include_tasks: issue.yml
+  loop: "{{ range(__keyops_issuers | length) | list }}"
+  loop_control:
+    loop_var: __keyops_issuer_number
+  vars:
+    __keyops_asked: "{{ __keyops_issuers[__keyops_issuer_number] }}"
+  when: __keyops_uncertified | length > 0
+
+- name: Report the CSRs that were not signed
+  when: __keyops_unsigned | default([]) | length > 0
+  block:
+    - name: Fail for the keys without a certificate
+      ansible.builtin.fail:
+        msg: "No certificate for {{ __keyops_unsigned | join('; ') }}"
+  always:
+    - name: Forget them, for a play that runs the role again
+      ansible.builtin.set_fact:
+        __keyops_unsigned: []

@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Prepare and finish the pass
+  block:
+    - name: Make the pass on a host that needs preparation
+      ansible.builtin.include_tasks: prepared.yml
+      when: __keyops_provisioned is skipped
+  always:
+    - name: Count the changes of a failed task in the recap
+      ansible.builtin.debug:
+        msg: The task made changes before it failed.
+      changed_when: true
+      when: __keyops_provisioned is failed and __keyops_provisioned is changed
+
+    - name: Certify, and notify the services even if some certificates were refused
+      block:
+        - name: Get the certificates that need tasks
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.certify
+            tasks_from: waiting.yml
+          vars:
+            keyops_certify_keys: "{{ __keyops_wanted }}"
+            __keyops_waiting_rows: "{{ __keyops_waiting }}"
+            __keyops_recorded_keys: "{{ __keyops_archivable }}"
+          when: __keyops_waiting | length > 0
+      always:
+        - name: Update the services
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.services
+            tasks_from: update.yml
+          vars:
+            __keyops_changed_keys: >-
+              {{ __keyops_provisioned.generated.results | default([]) | selectattr('action', 'eq', 'replaced') | map(attribute='key') | list
+                 + (__keyops_provisioned.certified.results | default([]) | selectattr('changed') | map(attribute='key') | list if ansible_check_mode else []) }}
+          when: __keyops_provisioned.services_outdated | default(false)
