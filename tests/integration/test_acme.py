@@ -115,8 +115,9 @@ def test_a_failure_keeps_the_other_certificates_and_leaves_no_challenge(pebble: 
     variables = {"keyops_keys": keys, "keyops_issuer": issuer, "keyops_state_dir": str(tmp_path / "state")}
     failed = Controller(tmp_path).start_playbook(host, "provision", variables)
     assert failed.process.wait(600) == 2, failed.text()
-    (message,) = re.findall(r'"No certificate for .*', failed.text())
-    assert [name for name in ("unresolved", "mistyped", "bad", "good") if f"{name}.key" not in message] == ["good"]
+    messages = " ".join(re.findall(r'"msg": "No certificate for (?:[^"\\]|\\.)*', failed.text().replace("\n", " ")))
+    named = {name for name in ("unresolved", "mistyped", "bad", "good") if f"{name}.key" in messages}
+    assert named == {"unresolved", "mistyped", "bad"}
     assert [path.name for path in tmp_path.glob("*.pem")] == ["good.pem"]
     assert not list((tmp_path / "www/.well-known/acme-challenge").iterdir()) and not (tmp_path / "wwww").exists()
 

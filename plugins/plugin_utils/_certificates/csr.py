@@ -35,10 +35,14 @@ def run(task: ControllerTask, predicted: HostReply | None = None, confirmed: Map
         policy_enforcement.check_requests(task.policy, items, items)  # 1
         predicted = predicted or task.call(None, predicting=True)
         warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
-    # A prediction warns of what a real run refuses.
-    if predicted is None or predicted.changed or predicted.raw.get("warnings"):
-        return add_warnings(_write_requests(task, confirmed).raw, warnings)
-    return add_warnings(predicted.raw, warnings)
+    if predicted and ((task.check_mode and task.vault is None) or _is_settled(predicted)):
+        return add_warnings(predicted.raw, warnings)
+    return add_warnings(_write_requests(task, confirmed).raw, warnings)
+
+
+def _is_settled(predicted: HostReply) -> bool:
+    """Whether a real run would answer the same. A prediction only warns of what a real run refuses."""
+    return not (predicted.changed or predicted.raw.get("warnings"))
 
 
 def _write_requests(task: ControllerTask, confirmed: Mapping[str, str] | None) -> HostReply:  # 2

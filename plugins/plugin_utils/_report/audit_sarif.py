@@ -32,7 +32,6 @@ def build_sarif(audit: Mapping, put: Callable[[Iterator[dict]], object] = list) 
     index = {kind.id: number for number, kind in enumerate(kinds)}
     driver = {
         "name": "keyops.lifecycle fleet audit",
-        "informationUri": "https://example.com/keyops/lifecycle",
         "rules": [_make_rule(kind) for kind in kinds],
     }
     run = {

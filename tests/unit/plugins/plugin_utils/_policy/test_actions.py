@@ -43,7 +43,7 @@ def run(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
         def run_module(self: object, _name: str, module_args: dict, _task_vars: dict) -> dict:
             calls.append((self._task.check_mode, json.dumps(module_args)))
             params = ArgumentSpecValidator(self.argument_spec).validate(module_args).validated_parameters
-            done = flow(HostTask(params, self._task.check_mode, None, None))
+            done = flow(HostTask(params, self._task.check_mode, None, json.loads(module_args.get("relay", "null"))))
             results, relay = json.loads(json.dumps([done.results, done.relay]))
             digest = digest_of(results, relay)
             reply = {"changed": done.changed, "results": results, "warnings": done.warnings, "digest": digest}
@@ -109,12 +109,12 @@ def test_a_receipt_is_asked_for_where_archives_are_required(run, key: str) -> No
 
 
 @pytest.mark.parametrize("wrong", [True, False])
-def test_the_task_is_in_its_own_mode_again_after_a_prediction(run, tmp_path: Path, wrong: bool) -> None:
+def test_a_new_key_is_announced_before_it_is_generated(run, tmp_path: Path, wrong: bool) -> None:
     keys = [{"key": str(tmp_path / "new"), "usage": "signature", "algorithm": "ec-p256"}]
     policy = {"description": SENTINEL, "all_usages": {"groups": ["nobody-has-it"], "maximum_mode": "0640"}}
     keys[0]["mode"] = "0640" if wrong else "0600"
     result, calls = run(private_key.ActionModule, provision.run, policy, keys)
     assert result.get("error_class") == ("PolicyRefused" if wrong else None)
-    assert [mode for mode, dummy in calls] == ([True] if wrong else [True, False])
+    assert ["announce" in sent for dummy, sent in calls] == ([True] if wrong else [True, False])
     assert all("policy" not in sent and SENTINEL not in sent for dummy, sent in calls)
     assert (tmp_path / "new").exists() is not wrong
