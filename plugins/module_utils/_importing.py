@@ -10,8 +10,12 @@ what a host's process spends on our code. The importer here knows the name from 
 
 from __future__ import annotations
 
+import gc
 import sys
 import zipimport
+
+#: Imports create this many objects and no garbage, so the collector need not run before.
+_YOUNG_OBJECTS = 100_000
 
 
 class ZipImporter(zipimport.zipimporter):
@@ -32,6 +36,7 @@ def compile_less(loader: object) -> None:
     """Do so for everything that is imported from here on; ``loader`` is the caller's own, and tells where this runs."""
     if not isinstance(loader, zipimport.zipimporter) or ZipImporter in sys.path_hooks:
         return
+    gc.set_threshold(_YOUNG_OBJECTS)
     sys.path_hooks.insert(0, ZipImporter)
     for path, importer in list(sys.path_importer_cache.items()):
         if isinstance(importer, zipimport.zipimporter):

@@ -18,6 +18,8 @@ Invariants:
 
 from __future__ import annotations
 
+import atexit
+import gc
 import json
 import resource
 import traceback
@@ -55,6 +57,7 @@ def run_module(argument_spec: dict, flow: Callable[[HostTask], FlowResult], **kw
         kwargs: further arguments of AnsibleModule (``mutually_exclusive`` and the like).
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    atexit.register(gc.freeze)  # no search for garbage in a process that is ending
     spec = {**argument_spec, **_options.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
     # From here on only this file builds the result, without secrets: see above.
