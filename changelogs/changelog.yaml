@@ -35,6 +35,7 @@ releases:
         a server's common name that is an IP address or an upper-case host name, and
         from the ``emailAddress`` of other subjects. Affected CSRs change once, and
         the certificates that this collection installed for them are reissued.
+      - certify, provision, rotate - a CA key in a file on the controller is used by the Python that runs Ansible, not by the interpreter of ``localhost``.
       - data_recovery - a single file that cannot be decrypted is copied to ``dest``
         unchanged. Check ``failed``, not whether ``dest`` exists.
       - decide - the controller stores log heads in ``~/.local/state/keyops-controller``.
@@ -44,6 +45,7 @@ releases:
         a key that was archived before may be refused; ``docs/reference/usage.md``
         lists the reasons. A missing ``search`` directory is an error, as is a key
         file whose public and private keys do not match.
+      - key_archive - a new certificate adds a revision that keeps the ``sealed_key``. The key is no longer sealed again.
       - key_certificate, key_rotation - a new certificate that lacks a requested extended
         key usage is refused. Request only what the CA issues.
       - policy - the JSON Schema is now ``plugins/plugin_utils/_policy/policy.schema.json``.

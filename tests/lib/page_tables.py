@@ -15,6 +15,7 @@ from __future__ import annotations
 import inspect
 import json
 import re
+import shutil
 import sys
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -29,6 +30,7 @@ sys.path.insert(0, str(CHECKOUT / ".build" / "collections"))
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
 
 #: A step in the docstring of eligibility.py: number, class, and text with its indented lines.
 _STEP = re.compile(r"^ ?(\d+)\. (\w+): (.+(?:\n {4}.+)*)", re.MULTILINE)
@@ -167,3 +169,5 @@ if __name__ == "__main__":
     for page in PAGES:
         path = CHECKOUT / page
         path.write_text(updated(page, path.read_text()))
+    for name in readme.NAMES:  # test_readme.py fails when a copy is behind
+        shutil.copyfile(CHECKOUT / "docs" / name, CHECKOUT / "plugins/plugin_utils/_vault/pages" / f"{name}.txt")

@@ -4,7 +4,7 @@
 
 """The pages that every vault carries, so that whoever finds only the vault can open its keys.
 
-- They are the collection's own pages of docs/, as they ship. A collection that was packaged without them writes none.
+- They are generated copies of pages in docs/, since a distribution may package the collection without that directory.
 - They stand under the name README, which no object can have: no reader of objects meets them.
 - Pages of a newer release stay: they know formats that the vault may hold and an older release does not.
 """
@@ -17,9 +17,9 @@ from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
 
-_DOCS = Path(__file__).resolve().parents[3] / "docs"
+_PAGES = Path(__file__).with_name("pages")
 #: In the order in which they are read.
-_NAMES = ("break-glass.md", "break-glass-special.md", "formats.md")
+NAMES = ("break-glass.md", "break-glass-special.md", "formats.md")
 
 #: What a key is opened with. No release drops one of these formats, so the pages that name more of them are newer.
 _FORMAT = re.compile(r"keyops-(?:record|share)/[0-9]+")
@@ -33,15 +33,12 @@ _TABLE = """CREATE TABLE IF NOT EXISTS README (
 @lru_cache(maxsize=1)
 def write_pages() -> dict[str, str]:
     """The text of each page by its name."""
-    try:
-        return {name: (_DOCS / name).read_text(encoding="utf-8") for name in _NAMES}
-    except FileNotFoundError:
-        return {}
+    return {name: (_PAGES / f"{name}.txt").read_text(encoding="utf-8") for name in NAMES}
 
 
 def is_due(present: Mapping[str, object]) -> bool:
     """Whether a vault that carries these pages should get ours in their place."""
-    return bool(write_pages()) and present != write_pages() and _list_formats(present) <= _list_formats(write_pages())
+    return present != write_pages() and _list_formats(present) <= _list_formats(write_pages())
 
 
 def write(connection: sqlite3.Connection) -> None:

@@ -115,6 +115,8 @@ def test_a_new_key_is_announced_before_it_is_generated(run, tmp_path: Path, wron
     keys[0]["mode"] = "0640" if wrong else "0600"
     result, calls = run(private_key.ActionModule, provision.run, policy, keys)
     assert result.get("error_class") == ("PolicyRefused" if wrong else None)
-    assert ["announce" in json.loads(sent).get("relay", "") for dummy, sent in calls] == ([True] if wrong else [True, False])
+    assert ["announce" in json.loads(sent).get("relay", "") for dummy, sent in calls] == (
+        [True] if wrong else [True, False]
+    )
     assert all("policy" not in sent and SENTINEL not in sent for dummy, sent in calls)
     assert (tmp_path / "new").exists() is not wrong

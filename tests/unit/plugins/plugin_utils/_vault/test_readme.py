@@ -67,13 +67,6 @@ def test_pages_of_an_older_release_are_replaced_and_those_of_a_newer_one_stay(pa
         assert (_sqlite3(path, "SELECT DISTINCT text FROM README") == f"{text}\n") is stays
 
 
-def test_a_collection_without_its_pages_writes_none(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    _write(path, "a")
-    monkeypatch.setattr(readme, "write_pages", dict)
-    _write(path, "b")
-    assert _sqlite3(path, "SELECT count(*) FROM README") == "3\n"
-
-
 def test_the_pages_lead_to_no_page_that_is_not_there() -> None:
     for text in readme.write_pages().values():
         assert set(re.findall(r"\]\(([^)#]+)", text)) <= set(readme.write_pages())
