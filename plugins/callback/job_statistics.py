@@ -9,19 +9,19 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: job_statistics
 type: aggregate
-short_description: Write how many keys a run archived, and what the event log's head is
+short_description: Write archiving statistics and the head of the event log to a file
 version_added: 1.0.0
 description:
-  - Writes a JSON file with the number of keys that a run of C(ansible-playbook) archived, found in the vault already,
-    was refused, or left pending, the number of hosts that failed or were not reached, and whether the event log
-    verified, with its head. The runner of the role C(schedule) makes a metric of it.
-  - It takes numbers and one digest from the results of M(keyops.lifecycle.key_archive) and
-    M(keyops.lifecycle.lifecycle_log_info), and nothing else. Tasks with C(no_log) are not counted.
+  - Writes a JSON file for each run of C(ansible-playbook). It has the numbers of keys that were archived, already
+    archived, refused or left pending, the numbers of failed and unreachable hosts, whether the event log verified, and
+    the log's head. The runner of the role C(schedule) converts it to metrics.
+  - Only counts and one digest are read from the results of M(keyops.lifecycle.key_archive) and
+    M(keyops.lifecycle.lifecycle_log_info). Tasks with C(no_log) are not counted.
 requirements:
   - Enable it with C(callbacks_enabled = keyops.lifecycle.job_statistics), and set O(path).
 options:
   path:
-    description: The file, which is replaced as a whole. Without a path nothing is written.
+    description: Path of the file, which is replaced on each run. If it is not set, nothing is written.
     type: path
     env:
       - name: KEYOPS_JOB_STATISTICS

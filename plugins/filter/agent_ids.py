@@ -8,11 +8,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: agent_ids
-short_description: Tell the IDs of recovery agents
+short_description: Return the IDs of recovery agents
 version_added: 1.0.0
 description:
-  - Returns the agents of recovery groups, each once, with its agent ID. That is the key ID of its encryption
-    certificate, and the name of its folders in the vault.
+  - Returns each agent of the recovery groups once, with their agent ID. The agent ID is the key ID of the agent's
+    encryption certificate, and appears in the paths of their objects in the vault.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
@@ -57,7 +57,8 @@ def agent_ids(groups: list[dict]) -> list[dict]:
         for agent in group["agents"] if isinstance(group, Mapping) and "agents" in group else [None]:
             if not isinstance(agent, Mapping) or "name" not in agent:
                 raise AnsibleFilterError(
-                    "agent_ids: expected are groups as in keyops_recovery_groups, each with agents, all with names"
+                    "agent_ids: expected a list like keyops_recovery_groups, in which each group has agents and each "
+                    "agent a name"
                 )
             agent_id = _read_agent_id(agent)
             agents.setdefault(agent_id, {"name": agent["name"], "agent_id": agent_id})

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: agent_keys
-short_description: The keys of a recovery agent, as items of a list like keyops_keys
+short_description: Describe a recovery agent's keys in the format of keyops_keys
 version_added: 1.0.0
 description:
-  - Returns an item for each key of a recovery agent, with its certificate request.
-  - These keys are not archived. A lost agent is replaced by another.
+  - Returns an item for each key of a recovery agent, with the options for its CSR.
+  - These keys are not archived. An agent who loses them is replaced.
 author: keyops.lifecycle maintainers (@keyops)
 positional: agent, folder, secrets
 options:
@@ -26,7 +26,7 @@ options:
     type: str
     required: true
   folder:
-    description: Path of the folder for the requests.
+    description: Path of the directory for the CSRs.
     type: str
     required: true
   secrets:
@@ -98,14 +98,14 @@ def agent_keys(purposes: Sequence[Mapping], agent: str, folder: str, secrets: Ma
 def _choose_options(purpose: Mapping, secrets: Mapping) -> dict:
     if not is_token(purpose["key"]):
         if secrets.get("passphrase") is None:
-            raise AnsibleFilterError(f"keyops_agent_passphrase: is missing, and {purpose['key']} is a file; give one")
+            raise AnsibleFilterError(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")
         return {"passphrase": secrets["passphrase"]}
     pin = {} if "pin-source=" in purpose["key"] else {"pin": secrets.get("pin")}
     if pin == {"pin": None}:
         # A PIN has few digits, so it is no passphrase for a file: one prompt never serves for both.
         raise AnsibleFilterError(
-            "keyops_agent_pin: is missing, the PIN of the card. When some of the agent's keys are in files, what is "
-            "typed is their passphrase. Say the PIN here or in a file that the URI names (pin-source=), or put all "
+            "keyops_agent_pin: the card's PIN is required. If some of the agent's keys are in files, the prompt asks "
+            "only for their passphrase. Set this variable, add pin-source= to the URI, or put all "
             "keys on the card"
         )
     if purpose["usage"] == "signature":

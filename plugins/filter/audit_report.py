@@ -8,26 +8,26 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: audit_report
-short_description: Show the outcome of a fleet audit in another form
+short_description: Convert the result of a fleet audit to HTML, SARIF or metrics
 version_added: 1.0.0
 description:
-  - Turns what M(keyops.lifecycle.fleet_audit) returns as C(audit) into a page of HTML, into SARIF 2.1.0, or into
-    metrics for Prometheus.
-  - The page has everything in it and opens no connection. All values are escaped.
+  - Converts the value C(audit) that M(keyops.lifecycle.fleet_audit) returns to an HTML page, SARIF 2.1.0, or Prometheus
+    metrics.
+  - The page is self-contained and makes no network requests. All values are escaped.
 author: keyops.lifecycle maintainers (@keyops)
 positional: form, history, title
 options:
   _input:
-    description: The outcome, as it stands in C(audit.json).
+    description: The audit result, as stored in C(audit.json).
     type: dict
     required: true
   form:
-    description: What to make of it.
+    description: The output format.
     type: str
     choices: [page, sarif, metrics]
     required: true
   history:
-    description: C(time) and C(summary) of past audits, the oldest first, for the page's chart over time.
+    description: C(time) and C(summary) of past audits, oldest first, for the page's history chart.
     type: list
     elements: dict
     default: []
@@ -72,9 +72,9 @@ def audit_report(audit: Mapping, form: str, history: Sequence[Mapping] = (), tit
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
 
     if form not in _FORMS:
-        raise AnsibleFilterError(f"audit_report: one of {', '.join(_FORMS)} was expected, not {form!r}")
+        raise AnsibleFilterError(f"audit_report: form must be one of {', '.join(_FORMS)}, not {form!r}")
     if not isinstance(audit, Mapping) or audit.get("format") != FORMAT:
-        raise AnsibleFilterError(f"audit_report: an outcome of fleet_audit in the form {FORMAT} was expected")
+        raise AnsibleFilterError(f"audit_report: expected a result of fleet_audit in the format {FORMAT}")
     if form == "page":
         return render_page(audit, history, title)
     return build_sarif(audit) if form == "sarif" else render_metrics(audit)

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: by_issuer
-short_description: Group the certificates that a list like keyops_keys wants by who issues them
+short_description: Group the certificates of a list like keyops_keys by issuer
 version_added: 1.0.0
 description:
-  - Returns an item for each issuer, with the certificates that the module M(keyops.lifecycle.key_certificate) looks
-    after.
-  - Left out are keys without C(request), with C(state=absent), and with C(issuer=false).
+  - Returns an item for each issuer, with the certificates that M(keyops.lifecycle.key_certificate) manages.
+  - Keys without C(request), with C(state=absent) or with C(issuer=false) are skipped.
 author: keyops.lifecycle maintainers (@keyops)
 positional: issuer, passphrases
 options:
@@ -23,16 +22,18 @@ options:
     elements: dict
     required: true
   issuer:
-    description: The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify).
+    description: The default issuer, like C(keyops_issuer) of the role C(certify).
     type: dict
   passphrases:
-    description: Include the keys' passphrases. Keystores need them, and so does recognizing another program's key.
+    description: >-
+      Include the keys' passphrases. They are needed for keystores, and to identify a key that another program
+      generated.
     type: bool
     default: false
 """
 
 EXAMPLES = r"""
-- name: Say which certificates are missing
+- name: Report which certificates are missing
   keyops.lifecycle.key_certificate:
     keys: "{{ keyops_keys | keyops.lifecycle.by_issuer(keyops_issuer) | map(attribute='certificates') | flatten }}"
   check_mode: true

@@ -22,7 +22,7 @@ options:
     elements: str
     required: true
   hostvars:
-    description: The variable C(hostvars), in which the role has noted what each host waits for.
+    description: The variable C(hostvars), in which the role has recorded each host's pending CSRs.
     type: dict
     required: true
   host:

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: card_certificates
-short_description: The keys of owners' cards with their certificates
+short_description: List the keys on owners' smart cards with their certificates
 version_added: 1.0.0
 description:
-  - Returns the keys that are exported into cards, and those that the same cards have made, each with its certificate.
+  - Returns the keys that are exported to smart cards, and those generated on the same cards, each with its certificate.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
@@ -25,12 +25,12 @@ options:
     elements: dict
     required: true
   issuer:
-    description: The issuer of keys that name none, like C(keyops_issuer).
+    description: The default issuer, like C(keyops_issuer).
     type: dict
 """
 
 EXAMPLES = r"""
-- name: Put the certificates onto the cards
+- name: Write the certificates to the cards
   keyops.lifecycle.hsm_certificate:
     keys: "{{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
 """

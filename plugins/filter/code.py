@@ -8,10 +8,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: code
-short_description: Write an ID as the code that agents type
+short_description: Format an ID as the code that agents enter
 version_added: 1.0.0
 description:
-  - The first 128 bits of a request ID or decision ID as eight groups of six digits. C(keyops-agent) asks for it.
+  - Returns the first 128 bits of a recovery request ID or decision ID as eight groups of six digits. C(keyops-agent)
+    prompts for this code.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
@@ -21,7 +22,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Show what to tell the agents
+- name: Show the code to read to the agents
   ansible.builtin.debug:
     msg: "{{ request.request_id | keyops.lifecycle.code }}"
 """
@@ -44,7 +45,7 @@ def write_code(value: str) -> str:
     try:
         return spoken_code.write(check_digest(value))
     except FormatError:
-        raise AnsibleFilterError("code: an ID of 64 hexadecimal digits was expected") from None
+        raise AnsibleFilterError("code: expected an ID of 64 hexadecimal digits") from None
 
 
 class FilterModule:

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: delivered_keys
-short_description: The keys that go from a host once their owner has them, as private_key takes them
+short_description: List the delivered keys to remove from a host, for private_key
 version_added: 1.0.0
 description:
   - Returns an item with C(state=absent) for each exported key.
-  - A signing key that went into a token needs no archive. So it has C(destroy_unarchived=true).
+  - A signing key that was exported to a token does not need to be archived, so its item has C(destroy_unarchived=true).
 author: keyops.lifecycle maintainers (@keyops)
 positional: rows
 options:
@@ -29,7 +29,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Remove what was handed over
+- name: Remove the delivered keys
   keyops.lifecycle.private_key:
     keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(delivered.results) }}"
 """

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: exported_keys
-short_description: The keys of a list like keyops_exports, each with the places that it goes to
+short_description: List the keys of a list like keyops_exports with their destinations
 version_added: 1.0.0
 description:
-  - Returns each key once, with all places that it is exported to.
+  - Returns each key once, with all its export destinations.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
@@ -22,7 +22,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: See which keys their owners have already
+- name: Check which keys have been delivered
   keyops.lifecycle.key_export_info:
     keys: "{{ keyops_exports | keyops.lifecycle.exported_keys }}"
 """

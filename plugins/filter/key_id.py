@@ -8,22 +8,22 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: key_id
-short_description: Tell the key ID of a public key
+short_description: Compute the key ID of a public key
 version_added: 1.0.0
 description:
-  - Returns the name that a key has everywhere in this collection, the lower-case hex SHA-256 of its DER
-    SubjectPublicKeyInfo. It is the same for the key, its certificates and its certificate requests, wherever they are.
-  - A private key is refused, because it does not leave the place where it lives.
+  - Returns the ID that identifies a key throughout this collection, which is the SHA-256 digest of its DER
+    SubjectPublicKeyInfo in lower-case hexadecimal. A key, its certificates and its CSRs have the same key ID.
+  - A private key is rejected, because private keys must not leave their host.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
-    description: One public key, certificate or certificate request in PEM, or one line with an SSH public key.
+    description: One public key, certificate or CSR in PEM format, or one line with an SSH public key.
     type: str
     required: true
 """
 
 EXAMPLES = r"""
-- name: Look up the archive of the key that a certificate is for
+- name: Look up the archive record of a certificate's key
   keyops.lifecycle.key_archive_info:
     keys:
       - key_id: "{{ lookup('ansible.builtin.file', 'mail.pem') | keyops.lifecycle.key_id }}"
@@ -40,7 +40,7 @@ from ansible.errors import AnsibleFilterError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
 
-_EXPECTED = "give one public key, certificate or certificate request in PEM, or one line with an SSH public key"
+_EXPECTED = "give one public key, certificate or CSR in PEM format, or one line with an SSH public key"
 
 
 def key_id(value: str) -> str:
@@ -50,9 +50,9 @@ def key_id(value: str) -> str:
         AnsibleFilterError: it holds none or several public keys, or a private key. The message does not repeat it.
     """
     if not isinstance(value, str):
-        raise AnsibleFilterError(f"key_id: a text was expected; {_EXPECTED}")
+        raise AnsibleFilterError(f"key_id: expected a string; {_EXPECTED}")
     if pem.names_private_key(value):
-        raise AnsibleFilterError("key_id: a private key has no business on the controller; take its public key")
+        raise AnsibleFilterError("key_id: a private key must not be on the controller; use its public key")
     try:
         return _read_pem(value) if pem.looks_like_pem(value) else _read_ssh(value.encode("utf-8"))
     except (FormatError, UnicodeError) as error:
@@ -74,7 +74,7 @@ def _read_request(request: bytes) -> bytes:
     parts = der.read_sequence(request)
     information = parts[0].expect(der.SEQUENCE).children() if parts else []
     if len(information) < 3:
-        raise FormatError("not a certificate request")
+        raise FormatError("not a valid CSR")
     return information[2].whole
 
 
@@ -84,7 +84,7 @@ def _read_ssh(data: bytes) -> str:
 
     key_ids = ssh.read_key_ids(data)
     if len(key_ids) != 1:
-        raise FormatError("not one SSH public key")
+        raise FormatError("expected exactly one SSH public key")
     return key_ids[0]
 
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: key_options
-short_description: Pick what one module takes from a list like keyops_keys
+short_description: Select the items and options for one module from a list like keyops_keys
 version_added: 1.0.0
 description:
-  - Returns the items of the list that concern a module, each with only the options that this module takes.
-  - For V(key_archive) these are the nonsigning keys whose C(archive) is not false, for V(csr) those that have a
-    C(request), for V(key_rotation) (which stands for M(keyops.lifecycle.key_rotation_info) too) those in files.
-  - For V(key_certificate) they are those that have a C(request) and an issuer; the items contain the issuer's
+  - Returns the items of the list that apply to a module, each with only the options that the module accepts.
+  - V(key_archive) selects the nonsigning keys whose C(archive) is not false. V(csr) selects the keys that have a
+    C(request). V(key_rotation), which also serves M(keyops.lifecycle.key_rotation_info), selects the keys in files.
+  - V(key_certificate) selects the keys that have a C(request) and an issuer. These items contain the issuer's
     credentials.
 author: keyops.lifecycle maintainers (@keyops)
 positional: module, issuer, notifies
@@ -33,8 +33,8 @@ options:
     required: true
   issuer:
     description: >-
-      The issuer of the keys that name none, like C(keyops_issuer) of the role C(certify). A key with an
-      issuer has a certificate, also where its item does not say which.
+      The default issuer, like C(keyops_issuer) of the role C(certify). A key with an issuer has a certificate, even if
+      its item does not specify the path.
     type: dict
   notifies:
     description: For V(key_services), return all keys, and not only those that name services or copies.
@@ -100,7 +100,7 @@ def key_options(keys: list[dict], module: str, issuer: object = None, notifies: 
         AnsibleFilterError: for another module, items that are no dictionaries, or members that no module takes.
     """
     if module not in (names := [*_MODULES, "key_certificate"]):
-        raise AnsibleFilterError(f"key_options: one of {', '.join(names)} was expected, not {module!r}")
+        raise AnsibleFilterError(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
     try:
         typed.require_keys(keys)
         if module == "key_certificate":  # its other options come from the issuer, and are no members of an item
@@ -111,7 +111,7 @@ def key_options(keys: list[dict], module: str, issuer: object = None, notifies: 
     picked = []
     for item in keys:
         if not isinstance(item.get("request", {}), Mapping):
-            raise AnsibleFilterError(f"keyops_keys: {item.get('key')}: request: a dictionary of options was expected")
+            raise AnsibleFilterError(f"keyops_keys: {item.get('key')}: request: must be a dictionary of options")
         _check_names(item, known, f"keyops_keys: {item.get('key')}")
         _check_names(item.get("request", {}), _list_options("csr"), f"keyops_keys: {item.get('key')}: request")
         read = _read(item)
@@ -125,8 +125,8 @@ def _check_names(options: Mapping, known: set[str], place: str) -> None:
     """A mistyped name would be left out, and the key or its certificate lack what it says."""
     unknown = sorted(show_name(name) for name in options if name not in known)
     if unknown:
-        meant = suggest(unknown[0], known) or f"; known are {', '.join(sorted(known))}"
-        raise AnsibleFilterError(f"{place}: no module takes {', '.join(unknown)}{meant}")
+        meant = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
+        raise AnsibleFilterError(f"{place}: unsupported option {', '.join(unknown)}{meant}")
 
 
 def _read(item: Mapping) -> dict:
@@ -150,7 +150,7 @@ def _add_certificate(item: Mapping, default: object, module: str) -> Mapping:
 def _choose_for_csr(item: Mapping) -> dict:
     if not item["request"].get("path"):
         raise AnsibleFilterError(
-            f"keyops_keys: {item.get('key')}: request: path is missing; it is where the request goes"
+            f"keyops_keys: {item.get('key')}: request: path is missing; set it to the path of the CSR file"
         )
     return {**_leave_out(item, _FILE), **item["request"]}
 
@@ -200,10 +200,10 @@ def _require_usage(item: Mapping) -> None:
     """Nothing is left out of the archive without a word because nobody has said what it is for."""
     if item.get("usage") or item.get("archive") == "never":
         return
-    problem = f"keyops_keys: {item.get('key')}: usage: it is {'empty' if 'usage' in item else 'missing'}"
+    problem = f"keyops_keys: {item.get('key')}: usage is {'empty' if 'usage' in item else 'missing'}"
     if "usage" in item:
         raise AnsibleFilterError(f"{problem}; give one of {', '.join(_options.USAGES)}")
-    Display().warning(f"{problem}, so the key is not archived; give its usage, or archive: false")
+    Display().warning(f"{problem}, so the key is not archived; set its usage, or archive: false")
 
 
 class FilterModule:

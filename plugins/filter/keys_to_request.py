@@ -8,10 +8,10 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: keys_to_request
-short_description: Lost keys, as recovery_request takes them
+short_description: List lost keys for recovery_request
 version_added: 1.0.0
 description:
-  - Returns an item for each lost key, with its key ID and the options of its place.
+  - Returns an item for each lost key, with its key ID and the options of its location.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, key_ids
 options:
@@ -21,18 +21,18 @@ options:
     elements: dict
     required: true
   keys:
-    description: The keys of the host, as M(keyops.lifecycle.recovery_request) takes them.
+    description: The keys of the host, in the format of M(keyops.lifecycle.recovery_request).
     type: list
     elements: dict
     required: true
   key_ids:
-    description: Key IDs of further keys, which may go to any place.
+    description: IDs of additional keys, which are requested without a destination.
     type: list
     elements: str
 """
 
 EXAMPLES = r"""
-- name: Ask for what the host has lost
+- name: Request the keys that the host has lost
   keyops.lifecycle.recovery_request:
     keys: "{{ known.results | selectattr('state', 'eq', 'lost') | keyops.lifecycle.keys_to_request(listed) }}"
     key_owner: "{{ keyops_key_owner }}"

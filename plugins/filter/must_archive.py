@@ -8,12 +8,12 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: must_archive
-short_description: Pick the keys that a policy wants archived
+short_description: Select the keys that a policy requires to be archived
 version_added: 1.0.0
 description:
   - Returns the items of a list like C(keyops_keys) whose usage has the rule C(archive=required) in the policy, unless
     that rule is not enforced.
-  - The role C(provision) refuses to generate such a key when nobody would archive it.
+  - The role C(provision) refuses to generate such a key if it would not be archived.
 author: keyops.lifecycle maintainers (@keyops)
 positional: policy
 options:
@@ -29,14 +29,14 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Say which keys must have an archive
+- name: List the keys that must be archived
   ansible.builtin.debug:
     msg: "{{ keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key') }}"
 """
 
 RETURN = r"""
 _value:
-  description: The items, as they are.
+  description: The selected items, unchanged.
   type: list
   elements: dict
 """

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: pkcs11_uri
-short_description: Take a PKCS#11 URI apart
+short_description: Parse a PKCS#11 URI
 version_added: 1.0.0
 description:
-  - Returns what a PKCS#11 URI (RFC 7512) names, decoded. It is as strict as the modules are, so a URI that they refuse
-    is an error here too.
-  - That concerns attributes that are not known, C(pin-value) (it shows in logs), C(pin-source) with a program,
-    C(slot-id) (slots change their numbers) and C(module-name).
+  - Returns the decoded attributes of a PKCS#11 URI (RFC 7512). The filter rejects the same URIs as the modules do.
+  - It rejects unknown attributes, C(pin-value) (which would appear in logs), a C(pin-source) that runs a program,
+    C(slot-id) (slot numbers are not stable) and C(module-name).
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
@@ -24,7 +23,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: See that the library of each token is installed
+- name: Check that each token's library is installed
   ansible.builtin.stat:
     path: "{{ (item.key | keyops.lifecycle.pkcs11_uri).module_path }}"
   loop: "{{ keyops_keys | selectattr('key', 'match', 'pkcs11:') }}"
@@ -35,7 +34,7 @@ EXAMPLES = r"""
 RETURN = r"""
 _value:
   description:
-    - The parts. Those that the URI does not name are V(null).
+    - The attributes. Those that are not in the URI are V(null).
     - C(token), C(serial), C(manufacturer) and C(model) of the token; C(object) (the label) and C(id) (in hex) of the
       key; C(module_path) of the library; C(pin_file), the path in C(pin-source).
   type: dict
@@ -53,7 +52,7 @@ def pkcs11_uri(value: str) -> dict:
         AnsibleFilterError: the modules would refuse it too. The message does not repeat it.
     """
     if not isinstance(value, str):
-        raise AnsibleFilterError("pkcs11_uri: a text was expected, a PKCS#11 URI")
+        raise AnsibleFilterError("pkcs11_uri: expected a PKCS#11 URI as a string")
     # Not at the top: Ansible loads all filters of a collection with the first.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 

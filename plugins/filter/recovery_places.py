@@ -8,22 +8,22 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: recovery_places
-short_description: Where each requested key goes, as key_recovery takes it
+short_description: List the destination of each requested key, for key_recovery
 version_added: 1.0.0
 description:
-  - Returns an item for each requested key that has a place. The request names the place, or else it is the one that
-    the host archived the key from last, if the list of its keys still has that place.
-  - A key that was archived from a PKCS#12 file does not go back into it.
+  - Returns an item for each requested key that has a destination. This is the one in the recovery request or, failing
+    that, the location from which the host last archived the key, if O(keys) still lists it.
+  - A key that was archived from a PKCS#12 file is not written back to that file.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, host
 options:
   _input:
-    description: The results of M(keyops.lifecycle.key_archive_info) for a request.
+    description: The results of M(keyops.lifecycle.key_archive_info) for a recovery request.
     type: list
     elements: dict
     required: true
   keys:
-    description: The keys of the host, as M(keyops.lifecycle.key_recovery) takes them.
+    description: The keys of the host, in the format of M(keyops.lifecycle.key_recovery).
     type: list
     elements: dict
     required: true
@@ -34,7 +34,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Put the keys back
+- name: Recover the keys
   keyops.lifecycle.key_recovery:
     request_id: "{{ keyops_request_id }}"
     keys: "{{ requested.results | keyops.lifecycle.recovery_places(listed, inventory_hostname) }}"

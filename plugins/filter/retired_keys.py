@@ -8,10 +8,10 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: retired_keys
-short_description: The old keys that a rotation removes, as private_key takes them
+short_description: List the old keys that a rotation removes, for private_key
 version_added: 1.0.0
 description:
-  - Returns an item with C(state=absent) for each old key whose time is over.
+  - Returns an item with C(state=absent) for each old key that is due for removal.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, key_ids
 options:
@@ -32,7 +32,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Remove the old keys whose time is over
+- name: Remove the old keys that are due for removal
   keyops.lifecycle.private_key:
     keys: "{{ rotation.results | keyops.lifecycle.retired_keys(keyops_keys) }}"
 """

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: sources_below
-short_description: The sources of data_recovery, whose destinations are below a folder
+short_description: Resolve the destinations of data_recovery sources against a directory
 version_added: 1.0.0
 description:
-  - Returns the sources. Their C(dest), which is relative, is now below the folder.
+  - Returns the sources, with the directory prepended to each relative C(dest).
 author: keyops.lifecycle maintainers (@keyops)
 positional: folder
 options:
@@ -21,13 +21,13 @@ options:
     elements: dict
     required: true
   folder:
-    description: Path of the folder.
+    description: Path of the directory.
     type: str
     required: true
 """
 
 EXAMPLES = r"""
-- name: Decrypt into one folder
+- name: Decrypt into one directory
   keyops.lifecycle.data_recovery:
     sources: "{{ keyops_data_sources | keyops.lifecycle.sources_below('/srv/case-4712') }}"
     keys:

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: successor_keys
-short_description: The successors that a rotation makes, as items of a list like keyops_keys
+short_description: Describe the successor keys of a rotation in the format of keyops_keys
 version_added: 1.0.0
 description:
-  - Returns an item for each key that is due, or whose rotation has begun, with the options of the key itself.
-  - The successor, its request and its certificate have places of their own, beside those of the key.
+  - Returns an item for each key that is due or whose rotation has begun, with the same options as the current key.
+  - The successor, its CSR and its certificate have their own paths, next to those of the current key.
 author: keyops.lifecycle maintainers (@keyops)
 positional: rows, rotated
 options:
@@ -27,7 +27,7 @@ options:
     elements: dict
     required: true
   rotated:
-    description: The same keys as that module takes them.
+    description: The same keys, in the format of that module.
     type: list
     elements: dict
     required: true

@@ -8,24 +8,25 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: agents
-short_description: Read the recovery agents of a folder
+short_description: Read recovery agents from a directory
 version_added: 1.0.0
 author:
   - keyops.lifecycle maintainers (@keyops)
 description:
-  - Reads every file of a folder on the controller, each of which one recovery agent has handed over
-    (C(agent.yml) of the role P(keyops.lifecycle.agent#role)), for C(agents) of a recovery group.
-  - Whoever is in this folder can help to open keys. Compare each file with its agent before it goes there.
+  - Reads all files in a directory on the controller, and returns a list for C(agents) of a recovery group. Each file is
+    the C(agent.yml) that one agent created with the role P(keyops.lifecycle.agent#role).
+  - Everyone with a file in this directory can take part in recovering keys. Confirm each file with its agent before you
+    add it.
 options:
   _terms:
-    description: Absolute path of the folder.
+    description: Absolute path of the directory.
     type: list
     elements: path
     required: true
 """
 
 EXAMPLES = r"""
-- name: A recovery group of all who are in the folder agents beside the inventory
+- name: Define a recovery group from the directory agents next to the inventory
   ansible.builtin.set_fact:
     keyops_recovery_groups:
       - name: security-office
@@ -35,7 +36,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: One dictionary per agent, in the order of the files' names.
+  description: One dictionary per agent, sorted by file name.
   type: list
   elements: dict
 """
@@ -60,17 +61,19 @@ class LookupModule(LookupBase):
 
 def _read_agents(folder: Path) -> list[dict]:
     if not folder.is_dir():
-        raise AnsibleLookupError(f"agents: there is no folder {folder}; put each agent's agent.yml there, NAME.yml")
+        raise AnsibleLookupError(
+            f"agents: {folder} is not a directory; create it and save each agent's agent.yml there as NAME.yml"
+        )
     # What an editor leaves beside them is none.
     files = sorted(path for path in folder.iterdir() if not path.name.startswith(".") and not path.name.endswith("~"))
     if not files:
-        raise AnsibleLookupError(f"agents: {folder} is empty; put each agent's agent.yml there, NAME.yml")
+        raise AnsibleLookupError(f"agents: {folder} is empty; save each agent's agent.yml there as NAME.yml")
     others = [path.name for path in files if path.suffix not in (".yml", ".yaml")]
     if others:
         # An agent who is passed over is missing in the quorum on the day of the loss.
         raise AnsibleLookupError(
-            f"agents: {folder / others[0]} does not end with .yml; rename it if an agent has handed it over, or take "
-            "it out of the folder"
+            f"agents: {folder / others[0]} does not end with .yml; rename it if it is an agent's file, or remove "
+            "it from the directory"
         )
     return [_read_agent(path) for path in files]
 
@@ -79,7 +82,9 @@ def _read_agent(path: Path) -> dict:
     try:
         agent = yaml.safe_load(path.read_bytes())
     except (OSError, ValueError, yaml.YAMLError) as error:
-        raise AnsibleLookupError(f"agents: {path} cannot be read as YAML; have its agent hand it over again") from error
+        raise AnsibleLookupError(f"agents: {path} cannot be read as YAML; ask the agent to send it again") from error
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
-        raise AnsibleLookupError(f"agents: {path} is no agent.yml that the role agent wrote; remove it from the folder")
+        raise AnsibleLookupError(
+            f"agents: {path} is not a valid agent.yml from the role agent; remove it from the directory"
+        )
     return agent

@@ -9,68 +9,70 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_export
-short_description: Hand private keys to their owners, as PKCS#12, as encrypted PKCS#8, by mail, or in a smart card
+short_description: Export private keys to their owners as PKCS#12 or encrypted PKCS#8, by mail, or to a smart card
 version_added: 1.0.0
 description:
-  - Writes password-protected files on the host where the keys are, in a form that mail programs and operating systems
-    import. One PKCS#12 file can have several keys, if their owner needs older ones, too. Or it puts a key into the
-    owner's own token.
-  - You set the password, or the host generates it and hands it over separately, encrypted to the owner. It is never in
-    a result.
-  - A key that may not be archived is not exported either, for the same reasons and with the same error classes. The
-    exception is a signing key that goes into a token, if the policy has the rule C(export) with the value C(token) for
-    its usage.
-  - Keys that live on a token are not exported.
-  - An existing file is opened and compared, and stays as it is if it has the right content. A file that does not open,
-    or has a key that would be lost, is replaced only with O(exports[].force).
-  - If a key was exported before and has left this host since, that is no error, as long as the task asks for the same
-    export.
-  - With a vault, keys of its signing register and frozen keys are refused, and every export is an event.
+  - Writes password-protected files on the host that has the keys, in formats that mail clients and operating systems
+    import, or imports a key into the owner's token. A PKCS#12 file can hold several keys, if the owner also needs older
+    ones.
+  - You either set the password, or the host generates it and delivers it separately, encrypted to the owner. The
+    password is never returned.
+  - A key that cannot be archived cannot be exported either, for the same reasons and with the same error classes. The
+    exception is a signing key that is exported to a token, if the policy sets the rule C(export) to C(token) for its
+    usage.
+  - Keys that are stored on a token are not exported.
+  - An existing file is decrypted and compared, and is left unchanged if its content is correct. A file that cannot be
+    decrypted, or that holds a key which would be lost, is replaced only with O(exports[].force).
+  - It is not an error if a key was exported earlier and has since been removed from this host, provided that the task
+    specifies the same export.
+  - If a vault is given, frozen keys and keys in its signing register are refused, and every export is logged.
 options:
   exports:
-    description: What to hand over, one item per file or token.
+    description: The exports, one item per file or token.
     type: list
     elements: dict
     required: true
     suboptions:
       dest:
         description: >-
-          Absolute path of the file. For O(exports[].format=token) the C(pkcs11:) URI that the key is to have, with
-          C(module-path), C(token) or C(serial), and C(object). Without the last, the name of its file is its label.
+          Absolute path of the file. For O(exports[].format=token), the C(pkcs11:) URI of the new key, with
+          C(module-path), C(token) or C(serial), and C(object). If C(object) is omitted, the name of the key file is
+          used as the label.
         type: str
         required: true
       format:
         description: >-
-          V(pkcs12) holds keys with their certificates, V(pkcs8) one key alone (PEM). V(token) is the owner's smart
-          card.
+          V(pkcs12) holds keys with their certificates. V(pkcs8) holds a single key in PEM format. V(token) is the
+          owner's smart card.
         type: str
         choices: [pkcs12, pkcs8, token]
         default: pkcs12
       profile:
         description:
           - V(modern) is PBES2 with AES-256-CBC and PBKDF2 with HMAC-SHA-256, 600,000 iterations.
-          - V(windows) is the form that Windows 10 and Server 2019 write and import, the same algorithms with fewer
-            iterations.
-          - V(legacy) is triple DES with SHA-1, for programs that take nothing else.
-          - The collection's C(docs/reference/delivery.md) says which program opens which.
+          - V(windows) is the format that Windows 10 and Server 2019 write and import. It uses the same algorithms with
+            fewer iterations.
+          - V(legacy) is triple DES with SHA-1, for programs that support nothing else.
+          - The collection's C(docs/reference/delivery.md) lists which programs support each profile.
         type: str
         choices: [modern, windows, legacy]
         default: modern
       mac:
         description: >-
-          What protects a PKCS#12 file against changes. V(pbmac1) is PBMAC1 of RFC 9879, for
-          O(exports[].profile=modern); OpenSSL before 3.4 and most other programs of 2025 and before do not open it.
+          The integrity protection of a PKCS#12 file. V(pbmac1) is PBMAC1 (RFC 9879) and requires
+          O(exports[].profile=modern). OpenSSL before 3.4 and most other programs from 2025 or earlier do not support
+          it.
         type: str
         choices: [hmac, pbmac1]
         default: hmac
       windows_provider:
         description:
-          - The provider in which Windows is to store the keys of a PKCS#12 file, such as
-            V(Microsoft Software Key Storage Provider).
-          - Without it, Windows chooses. See the collection's C(docs/reference/windows.md).
+          - The provider in which Windows stores the keys of a PKCS#12 file, such as V(Microsoft Software Key Storage
+            Provider).
+          - If omitted, Windows chooses the provider. See the collection's C(docs/reference/windows.md).
         type: str
       keys:
-        description: The keys; several for O(exports[].format=pkcs12) only.
+        description: The keys to export. Only O(exports[].format=pkcs12) supports more than one.
         type: list
         elements: dict
         required: true
@@ -83,20 +85,20 @@ options:
             description: Passphrase of an encrypted key file.
             type: str
           usage:
-            description: What the key is for. A key that this collection generated carries its usage.
+            description: The usage of the key. Keys that this collection generated already contain their usage.
             type: str
             choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
           accept_declared_usage:
-            description: Vouch for O(exports[].keys[].usage) where nothing else shows it.
+            description: Trust O(exports[].keys[].usage) if there is no other evidence of the key's usage.
             type: bool
             default: false
           certificate:
             description: >-
-              File with the key's certificate (PEM or DER). Further certificates in it are taken as its chain. The
-              certificate counts as evidence of the key's usage.
+              Path of the key's certificate (PEM or DER). Any further certificates in the file are used as its chain.
+              The certificate counts as evidence of the key's usage.
             type: path
           chain:
-            description: Files with the certificates of the authorities above it.
+            description: Paths of the CA certificates that form the chain.
             type: list
             elements: path
             default: []
@@ -107,80 +109,85 @@ options:
             type: str
       password:
         description: >-
-          Password of the file, at least 8 printable ASCII characters. Give this or O(exports[].password_to).
+          Password of the file, at least 8 printable ASCII characters. Specify either this or O(exports[].password_to).
         type: str
       password_to:
         description: >-
-          Generate the password on the host and hand it over in a message of its own, sealed as CMS AuthEnvelopedData.
-          Its first line is the password.
+          Generate the password on the host and deliver it in a separate message, encrypted as CMS AuthEnvelopedData.
+          The first line of the message is the password.
         type: dict
         suboptions:
           certificate:
-            description: The owner's encryption certificate, PEM. Give this or O(exports[].password_to.public_key).
+            description: >-
+              The owner's encryption certificate in PEM format. Specify either this or
+              O(exports[].password_to.public_key).
             type: str
           public_key:
-            description: The owner's public key, PEM.
+            description: The owner's public key in PEM format.
             type: str
           dest:
-            description: Absolute path of the message on the host. Give this or O(exports[].password_to.vault).
+            description: >-
+              Absolute path of the message on the host. Specify either this or O(exports[].password_to.vault).
             type: str
           vault:
-            description: >-
-              Keep the message in the vault, under the key owner (O(key_owner)). The vault cannot read it.
+            description: Store the message in the vault, under O(key_owner). The vault cannot decrypt it.
             type: bool
             default: false
           post_quantum_certificate:
             description: >-
-              The owner's ML-KEM certificate, PEM. With O(exports[].password_to.vault), the message in the vault then
-              has a post-quantum layer. The controller needs cryptography 48 or later.
+              The owner's ML-KEM certificate in PEM format. With O(exports[].password_to.vault), it adds a post-quantum
+              layer to the message in the vault. Requires cryptography 48 or later on the controller.
             type: str
       encrypt_to:
-        description: Put the file into an encrypted envelope that only the owner opens.
+        description: Wrap the file in an envelope that only the owner can decrypt.
         type: dict
         suboptions:
           certificate:
-            description: The owner's transport certificate, PEM.
+            description: The owner's transport certificate in PEM format.
             type: str
             required: true
           form:
             description: >-
-              V(eml) is a mail with the file as its attachment (S/MIME EnvelopedData, AES-256-CBC), which mail programs
-              open. V(cms) is DER (AuthEnvelopedData, AES-256-GCM), which C(openssl cms) opens.
+              V(eml) is a mail message with the file attached (S/MIME EnvelopedData, AES-256-CBC), for mail clients.
+              V(cms) is DER (AuthEnvelopedData, AES-256-GCM), for C(openssl cms).
             type: str
             choices: [eml, cms]
             default: eml
           from:
-            description: Sender in the mail's header.
+            description: The C(From) header of the message.
             type: str
           to:
-            description: Recipient in the mail's header.
+            description: The C(To) header of the message.
             type: str
           subject:
-            description: Subject in the mail's header, which is not encrypted.
+            description: The C(Subject) header of the message, which is not encrypted.
             type: str
             default: Your key
       pin:
-        description: User PIN of the token. A C(pin-source=file:) in the URI does the same.
+        description: User PIN of the token. Alternatively, use C(pin-source=file:) in the URI.
         type: str
       extractable:
-        description: Whether the token may wrap the key again, as archiving from there needs. Never for signing keys.
+        description: >-
+          Whether the token may wrap the key, which is required to archive it from the token. Never applies to signing
+          keys.
         type: bool
         default: false
       accept_findings:
         description: >-
-          Properties that the token need not enforce for a signing key, by the names in the probe of
+          Properties that the token is not required to enforce for a signing key, as named in the probe of
           M(keyops.lifecycle.hsm_info).
         type: list
         elements: str
         default: []
       force:
         description: >-
-          Replace a file that does not open, that another program wrote, or that has other keys. Keys that only this
-          file had are lost. A private key in a form that no export has is never replaced.
+          Replace a file that cannot be decrypted, was written by another program, or holds other keys. Keys that exist
+          only in that file are lost. A private key in a format that this module does not export is never replaced.
         type: bool
         default: false
       mode:
-        description: Permissions of the files, octal. Without it, new files get V(0600), and others keep theirs.
+        description: >-
+          Permissions of the files, in octal. If omitted, new files get V(0600) and existing files keep their mode.
         type: str
       owner:
         description: Owner of the files. The default is the user that the module runs as.
@@ -189,7 +196,7 @@ options:
         description: Group of the files.
         type: str
   key_owner:
-    description: The person or service that the keys belong to. Needed for O(exports[].password_to.vault).
+    description: The person or service that the keys belong to. Required for O(exports[].password_to.vault).
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
@@ -198,9 +205,9 @@ extends_documentation_fragment:
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 notes:
-  - A file that this host cannot open again (generated password, encrypted envelope) is recognised by its digest, which
-    is kept in O(state_dir) with public facts. To get a new password, remove the file first.
-  - If you change the password of a file that is sealed with O(exports[].encrypt_to), the module does not notice.
+  - A file that this host cannot decrypt (generated password, encrypted envelope) is recognized by its digest, which is
+    stored in O(state_dir) with public metadata. To get a new password, remove the file first.
+  - The module does not detect a changed password for a file that is encrypted with O(exports[].encrypt_to).
 seealso:
   - module: keyops.lifecycle.private_key
   - module: keyops.lifecycle.key_recovery
@@ -209,7 +216,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Give Alice her mail key, and the older one that her old mail needs
+- name: Export Alice's current mail key and the previous one
   keyops.lifecycle.key_export:
     exports:
       - dest: /home/alice/alice.p12
@@ -222,7 +229,7 @@ EXAMPLES = r"""
           - key: /etc/keyops/alice-2024.key
             certificate: /etc/keyops/alice-2024.pem
 
-- name: As an attachment of a mail, its password in a message of its own
+- name: Export a key as a mail attachment, with the password in a separate message
   keyops.lifecycle.key_export:
     exports:
       - dest: /srv/outbox/alice.eml
@@ -237,7 +244,7 @@ EXAMPLES = r"""
           certificate: "{{ lookup('ansible.builtin.file', 'alice-card.pem') }}"
           dest: /srv/outbox/alice-password.p7m
 
-- name: Into Alice's smart card
+- name: Export a key to Alice's smart card
   keyops.lifecycle.key_export:
     exports:
       - dest: pkcs11:token=alice;object=mail?module-path=/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so
@@ -269,13 +276,13 @@ results:
       returned: success
     mac:
       description: >-
-        What protects the PKCS#12 file, V(hmac-sha256), V(hmac-sha1) or V(pbmac1-sha256); null for other formats.
+        The MAC of the PKCS#12 file, V(hmac-sha256), V(hmac-sha1) or V(pbmac1-sha256). V(null) for other formats.
       type: str
       returned: success
     action:
       description: >-
-        V(created), V(replaced), V(adjusted) (mode or owner), V(kept), or V(delivered), where the key has left this host
-        since it was exported.
+        One of V(created), V(replaced), V(adjusted) (mode or owner), V(kept) and V(delivered). V(delivered) means that
+        the key was exported earlier and has since been removed from this host.
       type: str
       returned: success
     changed:
@@ -292,7 +299,7 @@ results:
           description: The key reference.
           type: str
         key_id:
-          description: The key ID; null in check mode for a key that the same run would have made.
+          description: The key ID. V(null) in check mode for a key that the same run would have generated.
           type: str
         usage:
           description: The key's usage; null for a missing key.
@@ -301,21 +308,21 @@ results:
           description: The key's algorithm; null for a missing key.
           type: str
     certificates:
-      description: How many certificates go with the keys.
+      description: Number of certificates exported with the keys.
       type: int
       returned: success
     digest:
-      description: SHA-256 of the file; null for a token, and in check mode for a new one.
+      description: SHA-256 digest of the file. V(null) for a token, and for a new file in check mode.
       type: str
       returned: success
     password_file:
-      description: The message with the generated password; null where there is none on the host.
+      description: Path of the message with the generated password. V(null) if there is none on the host.
       type: str
       returned: success
     password_object:
       description: Name of the message with the generated password in the vault.
       type: str
-      returned: when it was put there
+      returned: when the message was stored in the vault
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_export_info
-short_description: Report which keys their owners have already
+short_description: Report which keys have been delivered to their owners
 version_added: 1.0.0
 description:
-  - Looks at what M(keyops.lifecycle.key_export) noted on this host, and at whether the keys are still there. It opens
-    no key and no exported file.
-  - The roles C(provision) and C(archive) leave out the keys of C(keyops_keys) that it calls delivered.
+  - Reads the records that M(keyops.lifecycle.key_export) keeps on this host, and checks whether the keys still exist.
+    It does not read keys or exported files.
+  - The roles C(provision) and C(archive) skip the keys in C(keyops_keys) that this module reports as delivered.
 options:
   keys:
     description: The keys.
@@ -27,7 +27,7 @@ options:
         type: path
         required: true
       exported_to:
-        description: Where the key is to be exported, each as C(dest) of M(keyops.lifecycle.key_export).
+        description: The export destinations of the key, each in the form of C(dest) in M(keyops.lifecycle.key_export).
         type: list
         elements: str
         required: true
@@ -43,7 +43,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: See whether Alice has her key
+- name: Check whether Alice's key has been delivered
   keyops.lifecycle.key_export_info:
     keys:
       - key: /etc/keyops/alice.key
@@ -63,8 +63,8 @@ results:
       returned: success
     state:
       description: >-
-        V(present), the key is here. V(delivered), it is not, and was exported to every destination. V(missing), it is
-        not here, and was not.
+        V(present) if the key is on the host. Otherwise V(delivered) if it was exported to every destination, and
+        V(missing) if it was not.
       type: str
       returned: success
     key_id:

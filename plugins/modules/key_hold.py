@@ -9,14 +9,15 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_hold
-short_description: Keep archived keys from being destroyed
+short_description: Place or release legal holds on archived keys
 version_added: 1.0.0
 description:
-  - One person can place a hold, since it must be quick (a lawsuit, an audit). Only a quorum of the keys' agents lifts
-    it (M(keyops.lifecycle.decision_request) with O(keyops.lifecycle.decision_request#module:purpose=lift_hold)).
+  - A hold prevents the destruction of an archived key, for example during a lawsuit or an audit. One person can place a
+    hold, so that it takes effect quickly. Releasing it requires a quorum of the key's agents
+    (M(keyops.lifecycle.decision_request) with O(keyops.lifecycle.decision_request#module:purpose=lift_hold)).
 options:
   state:
-    description: V(present) places a hold; V(absent) lifts all holds that the agents have decided to lift.
+    description: V(present) places a hold. V(absent) releases all holds that the agents have decided to release.
     type: str
     choices: [present, absent]
     default: present
@@ -25,13 +26,17 @@ options:
     type: list
     elements: str
   key_owner:
-    description: In place of O(keys), all keys that are archived for this owner now. Repeat it for later ones.
+    description: >-
+      Select all keys that are currently archived for this owner, instead of O(keys). Run the task again to cover keys
+      that are archived later.
     type: str
   reason:
-    description: Why, 1 to 500 characters. Needed with O(state=present). A key has a hold for each reason.
+    description: >-
+      The reason for the hold, 1 to 500 characters. Required if O(state=present). A key has a separate hold for each
+      reason.
     type: str
   decision_id:
-    description: The approved decision. Needed with O(state=absent).
+    description: ID of the approved decision. Required if O(state=absent).
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.vault
@@ -45,7 +50,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Hold all keys of Alice
+- name: Place a hold on all of Alice's keys
   keyops.lifecycle.key_hold:
     vault:
       path: /srv/keyops/vault.db
@@ -65,11 +70,11 @@ results:
       type: str
       returned: success
     changed:
-      description: Whether its hold was placed or lifted, or would be.
+      description: Whether a hold was placed or released, or would be.
       type: bool
       returned: success
 summary:
-  description: A few lines for people, by key. The wording may change.
+  description: A human-readable summary by key. The wording may change.
   returned: success
   type: list
   elements: str

@@ -14,25 +14,26 @@ version_added: 1.0.0
 description:
   - Archives every key in the listed files as M(keyops.lifecycle.key_archive) does, with the usage that its certificates
     allow. The certificates in all files of the directory are evidence about every key.
-  - Keys that may sign are not archived, and do not fail the task. Keep the old archive for those that also decrypt.
-  - A listed file that cannot be read blocks no other, and fails the task at the end. So does an alarm.
+  - Keys that can sign are not archived, and do not fail the task. Keep the old archive for those that also decrypt.
+  - If a listed file cannot be read or raises an alarm, the other files are processed before the task fails.
   - The passwords are read on the host, and never reach the controller. No file in the directory is changed.
   - See the collection's C(docs/reference/windows.md).
 options:
   path:
     description:
-      - The directory on the host, with all directories below it.
-      - Every PKCS#12 file in it must be in O(list), because it may show that another file's key signs.
+      - The directory on the host. Subdirectories are included.
+      - Every PKCS#12 file in it must appear in O(list), because it may prove that a key in another file is a signing
+        key.
     type: path
     required: true
   list:
     description:
       - A CSV file on the host with the columns C(file), C(owner) and C(password). The path may be relative to O(path).
-      - Without an owner, the e-mail address or UPN in the key's certificate is used, in lower case.
+      - If the owner is empty, the email address or UPN in the key's certificate is used, in lower case.
     type: path
     required: true
   report:
-    description: A CSV file on the controller that gets a row for each key. It is not written in check mode.
+    description: Path of a CSV report on the controller, with one row per key. It is not written in check mode.
     type: path
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
@@ -68,7 +69,7 @@ counts:
   sample:
     {files: 9, owners: 4, new: 6, archived: 6, dual_use: 2, signing: 0, refused: 0, alarm: 0, failed: 1, skipped: 0}
 lines:
-  description: A summary to show, which names the first files that need attention.
+  description: A human-readable summary that names the first files that need attention.
   returned: success, and with the error class C(ImportIncomplete)
   type: list
   elements: str

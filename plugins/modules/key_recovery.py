@@ -9,26 +9,26 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_recovery
-short_description: Put recovered keys back on their owner's host
+short_description: Recover archived keys on their owner's host
 version_added: 1.0.0
 description:
-  - Runs on the owner's host, where M(keyops.lifecycle.recovery_request) made the request. It verifies the approvals,
-    opens the sealed keys with the shares of a quorum, proves that each is the requested key, and writes it with its
-    usage.
-  - A key that goes into a token is unwrapped in the token, answers a challenge there, and is sensitive and not
-    extractable unless asked otherwise.
-  - All keys of the task are opened before the first is written. A file that holds another key is never overwritten.
-  - If a key does not open, the others are recovered, and then the task fails and names it.
-  - When all keys of the request are back, its one-time key is removed.
-  - Each key is recovered with all its archived certificates, because mail and EFS files name the certificate, not the
-    key.
+  - Runs on the owner's host, where M(keyops.lifecycle.recovery_request) created the recovery request. The module
+    verifies the approvals, decrypts the sealed keys with the shares of a quorum, verifies that each is the requested
+    key, and writes it with its usage.
+  - A key that is recovered to a token is unwrapped inside the token and tested there with a challenge. By default it is
+    sensitive and not extractable.
+  - All keys are decrypted before the first is written. A file that holds a different key is never overwritten.
+  - If a key cannot be decrypted, the other keys are recovered, and then the task fails and names that key.
+  - Once all requested keys are recovered, the ephemeral key of the recovery request is removed.
+  - Each key is recovered with all its archived certificates, because mail messages and EFS files identify the
+    certificate rather than the key.
 options:
   request_id:
-    description: The request's ID.
+    description: ID of the recovery request.
     type: str
     required: true
   keys:
-    description: The keys to put back. Without it, O(into) is needed.
+    description: The keys to recover. If omitted, O(into) is required.
     type: list
     elements: dict
     suboptions:
@@ -38,24 +38,24 @@ options:
         required: true
       key:
         description:
-          - Key reference, an absolute path or a C(pkcs11:) URI. It must be the place that the request names. If the key
-            is there already, it stays as it is.
-          - A key file is PEM. M(keyops.lifecycle.key_export) makes a PKCS#12 file from it.
-          - A URI without C(object) gives the key the label that it had.
+          - Key reference, an absolute path or a C(pkcs11:) URI. It must match the location in the recovery request. If
+            the key is already there, it is left unchanged.
+          - Key files are written in PEM format. Use M(keyops.lifecycle.key_export) to create a PKCS#12 file.
+          - If the URI has no C(object), the key gets its original label.
         type: str
         required: true
       pin:
-        description: User PIN of the token that O(keys[].key) is on. A C(pin-source=file:) in the URI does the same.
+        description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
       extractable:
-        description: Whether the token may wrap the key again, as another archiving from the token needs.
+        description: Whether the token may wrap the key, which is required to archive it from the token again.
         type: bool
         default: false
       passphrase:
         description: Encrypt the written key with this passphrase.
         type: str
       mode:
-        description: Permissions of the file, octal.
+        description: Permissions of the file, in octal.
         type: str
         default: "0600"
       owner:
@@ -66,31 +66,33 @@ options:
         type: str
       certificates_path:
         description:
-          - Absolute path of a file for all certificates of this key, in PEM, newest first. If the records have
-            certificates that it lacks, they are added, and the file gets mode 0644.
-          - A file with anything but certificates of this key is an error.
+          - Absolute path of a PEM file for all certificates of this key, newest first. Archived certificates that are
+            missing from the file are added, and its mode is then set to 0644.
+          - It is an error if the file contains anything other than certificates of this key.
         type: path
       certificate:
         description:
-          - Absolute path of the file that services read the certificate from. It gets the newest certificate of this
-            key, in PEM with mode 0644, when there is no such file and the records have one.
+          - Absolute path of the certificate file that services read. If it does not exist, the newest archived
+            certificate of this key, if any, is written to it in PEM format with mode 0644.
         type: path
   into:
     description:
-      - Puts every key of the request that is not in O(keys) into one folder. Each key is in a file C(<key ID>.key), and
-        its certificates in C(<key ID>.pem).
-      - This is for a key owner's whole history, see O(keyops.lifecycle.recovery_request#module:keys).
+      - Recover all requested keys that are not listed in O(keys) into one directory. Each key is written to C(<key
+        ID>.key), and its certificates to C(<key ID>.pem).
+      - Use this to recover an owner's entire key history. See O(keyops.lifecycle.recovery_request#module:keys).
     type: dict
     suboptions:
       folder:
-        description: Absolute path. A missing folder is made with mode 0700, for the user that the task runs as.
+        description: >-
+          Absolute path of the directory. If it does not exist, it is created with mode 0700, owned by the user that the
+          task runs as.
         type: path
         required: true
       passphrase:
         description: Encrypt the keys with this passphrase.
         type: str
       mode:
-        description: Permissions of the keys' files, octal.
+        description: Permissions of the key files, in octal.
         type: str
         default: "0600"
       owner:
@@ -113,7 +115,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Put the key back
+- name: Recover a key
   keyops.lifecycle.key_recovery:
     vault:
       path: /srv/keyops/vault.db
@@ -123,7 +125,7 @@ EXAMPLES = r"""
         key: /etc/keyops/mail.key
         certificates_path: /etc/keyops/mail.history.pem
 
-- name: Put back every key that somebody ever had, with all certificates
+- name: Recover an owner's entire key history, with all certificates
   keyops.lifecycle.key_recovery:
     vault:
       path: /srv/keyops/vault.db
@@ -135,8 +137,8 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: One item per item of O(keys), in the same order, and then one per key that O(into) is for.
-  returned: success, and when some of the keys are back
+  description: One item per item of O(keys), in the same order, followed by one per key that O(into) covers.
+  returned: success, and when only some keys were recovered
   type: list
   elements: dict
   contains:
@@ -157,32 +159,32 @@ results:
       type: str
       returned: when it was recovered
     record:
-      description: Number of the record's revision that it came from.
+      description: Revision of the archive record from which the key was recovered.
       type: int
       returned: when it was recovered
     group:
-      description: The recovery group that gave it back.
+      description: The recovery group that approved the recovery.
       type: str
       returned: when it was recovered
     agents:
-      description: Names of the agents whose shares opened it, as the record has them.
+      description: Names of the agents whose shares were used, as given in the archive record.
       type: list
       elements: str
       returned: success
     agent_ids:
-      description: IDs of these agents, in the same order. They, and not the names, say who it was.
+      description: IDs of these agents, in the same order. The IDs are authoritative; the names are not.
       type: list
       elements: str
       returned: success
     certificates:
       description:
-        - SHA-256 of every certificate that the records have for this key, newest first. Its public key is this key's.
-          Nothing else about it is vouched for.
+        - SHA-256 digests of all archived certificates of this key, newest first. Each certificate matches the key, but
+          is not otherwise validated.
       type: list
       elements: str
       returned: success
     problems:
-      description: Approvals and revisions that did not count, and why. A bad share is named here.
+      description: Approvals and revisions that were rejected, with the reasons. Invalid shares are reported here.
       type: list
       elements: str
       returned: success

@@ -9,33 +9,34 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_rotation
-short_description: Let the successors of keys take their places
+short_description: Replace keys with their successors
 version_added: 1.0.0
 description:
-  - Gives a successor, which M(keyops.lifecycle.private_key) made beside its key, the name of the key. The old key stays
-    under a name of its own. Certificate and request change together with the key.
-  - A successor takes its place when it is whole and has a valid certificate of its own. If it is nonsigning, the vault
-    must also have its archive, and this host the receipt.
+  - Renames a successor, which M(keyops.lifecycle.private_key) generated next to the current key, to the name of that
+    key. The old key is kept under a different name. The certificate and CSR are switched together with the key.
+  - A successor is activated once it is intact and has its own valid certificate. A nonsigning successor must also be
+    archived in the vault, with a receipt on this host.
   - The certificate is validated as in M(keyops.lifecycle.key_certificate), and converted to PEM unless both it and the
-    certificate in use are DER.
-  - Otherwise only names change, each durably. A run that is killed at any moment leaves the old key, the new one, or
-    both, and the next run finishes the work.
-  - A switch is reported as changed until O(state=announced) says that the services know the new key. So if a run is
-    killed before its handlers, the next run notifies them.
-  - An old key that signs is destroyed when the services know the new one, which must be whole and in its place. Its
-    certificate stays. One that decrypts stays until
-    M(keyops.lifecycle.private_key) removes it, see RV(keyops.lifecycle.key_rotation_info#module:results[].old).
-  - O(keys[].usage) alone never destroys a key. The key itself must state that it signs, and no certificate or request
-    beside it, receipt or record may show that it could have encrypted. Otherwise it stays with its certificate, and a
-    warning says so.
-  - A new key gets mode, owner and group of the old key's file, unless its item says otherwise, and always its access
-    control list and other extended attributes. The new certificate and request get those of the old ones.
-  - The role P(keyops.lifecycle.rotate#role) does the whole work, from making the new key to removing the old one.
+    current certificate are DER.
+  - Apart from that, files are only renamed, and each rename is durable. An interrupted run leaves the old key, the new
+    key, or both, and the next run completes the switch.
+  - A switch is reported as changed until O(state=announced) confirms that the services have loaded the new key. If a
+    run is interrupted before its handlers, the next run therefore notifies them.
+  - An old signing key is destroyed once the services have loaded the new key, which must be intact and active. Its
+    certificate is kept. An old encryption key is kept until M(keyops.lifecycle.private_key) removes it; see
+    RV(keyops.lifecycle.key_rotation_info#module:results[].old).
+  - O(keys[].usage) alone never causes a key to be destroyed. The key itself must be marked as a signing key, and no
+    accompanying certificate or CSR, receipt or archive record may indicate that it could have been used for encryption.
+    Otherwise the key and its certificate are kept, with a warning.
+  - A new key inherits the mode, owner and group of the old key file, unless its item overrides them. It always inherits
+    the ACL and other extended attributes. The new certificate and CSR inherit those of the old ones.
+  - The role P(keyops.lifecycle.rotate#role) performs the entire rotation, from generating the new key to removing the
+    old one.
 options:
   state:
     description:
-      - V(switched) lets every successor that is ready take its place.
-      - V(announced) notes that the services know the new keys.
+      - V(switched) activates every successor that is ready.
+      - V(announced) records that the services have loaded the new keys.
     type: str
     choices: [switched, announced]
     default: switched
@@ -54,7 +55,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Let the new key take its place
+- name: Switch to the new key
   keyops.lifecycle.key_rotation:
     vault:
       path: /srv/keyops/vault.db
@@ -63,10 +64,10 @@ EXAMPLES = r"""
         certificate: /etc/keyops/mail.pem
   notify: Reload the mail server
 
-- name: Reload it now
+- name: Reload the mail server now
   ansible.builtin.meta: flush_handlers
 
-- name: Note that it has the new key
+- name: Record that the mail server has loaded the new key
   keyops.lifecycle.key_rotation:
     vault:
       path: /srv/keyops/vault.db
@@ -88,15 +89,17 @@ results:
       type: str
       returned: success
     state:
-      description: As in M(keyops.lifecycle.key_rotation_info), after the work.
+      description: The state after the task, as in M(keyops.lifecycle.key_rotation_info).
       type: str
       returned: success
     changed:
-      description: Whether a successor took its place, or has taken it and the services do not know, or would.
+      description: >-
+        Whether a successor was activated or would be. Also true if it was activated earlier and the services have not
+        loaded it yet.
       type: bool
       returned: success
     key_id:
-      description: Key ID of the key now.
+      description: Key ID of the current key.
       type: str
       returned: success
     old_key_id:
@@ -104,7 +107,7 @@ results:
       type: str
       returned: success
     old:
-      description: Where the old key is kept, or V(null).
+      description: Path of the old key, or V(null).
       type: str
       returned: success
     certificate:
@@ -112,7 +115,7 @@ results:
       type: str
       returned: success
     problem:
-      description: Why a successor has to wait.
+      description: Why the successor cannot be activated yet.
       type: str
       returned: success
 refused_certificates:

@@ -9,38 +9,37 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_rotation_info
-short_description: Report which keys are due for rotation, and how far each rotation is
+short_description: Report which keys are due for rotation, and the progress of each rotation
 version_added: 1.0.0
 description:
   - Checks each key, its successor, its predecessors and their certificates, and reports what is due and why. Nothing is
     changed.
-  - A key is due when its key ID is named, when it was made before a moment, when its algorithm is not the one in
-    O(keys[].algorithm), when its certificate ends soon, or when the policy's C(originator_usage_period) ends soon. None
-    of these reasons remains once the key is rotated, so the same options can be used again.
-  - The role C(rotate) does the whole work.
+  - A key is due if it is listed in O(key_ids), if it was generated before O(before), if its algorithm differs from
+    O(keys[].algorithm), or if its certificate or the policy's C(originator_usage_period) expires soon. None of these
+    conditions holds once the key is rotated, so the same options can be used again.
+  - The role C(rotate) performs the entire rotation.
 options:
   key_ids:
-    description: Keys that are to be rotated, by key ID.
+    description: IDs of keys to rotate.
     type: list
     elements: str
     default: []
   before:
     description: >-
-      Keys that were made before this moment are to be rotated (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must not be in the
-      future, or keys that are made until then would be due again. If it is at most five seconds ahead, the module
-      waits.
+      Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must not be in the future,
+      because keys generated until then would be due again. If it is at most five seconds ahead, the module waits.
     type: str
   ahead:
     description: >-
-      How long before the end of its certificate or period of use a key is due, for example V(30d) or V(2mo). It is
-      never more than the last third of either, so that short certificates are not replaced on every run.
+      How long before its certificate or usage period expires a key becomes due, for example V(30d) or V(2mo). The value
+      is limited to one third of that period, so that short-lived certificates are not replaced on every run.
     type: str
     default: 30d
   keep:
     description:
-      - How long a predecessor that decrypts stays on the host after it was replaced, for example V(90d).
-      - Without it, the policy's C(recipient_usage_period) decides, which counts from when the key was made, and without
-        that it stays for good.
+      - How long an old encryption key is kept on the host after it was replaced, for example V(90d).
+      - If omitted, the policy's C(recipient_usage_period) applies, counted from the generation of the key. If neither
+        is set, the key is kept indefinitely.
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
@@ -57,7 +56,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: See which keys are due
+- name: Check which keys are due
   keyops.lifecycle.key_rotation_info:
     vault:
       path: /srv/keyops/vault.db
@@ -68,7 +67,7 @@ EXAMPLES = r"""
         algorithm: rsa-3072
   register: rotation
 
-- name: Say why
+- name: Show the reasons
   ansible.builtin.debug:
     msg: "{{ rotation.results | selectattr('state', 'eq', 'due') | items2dict('key', 'reasons') }}"
 """
@@ -76,8 +75,8 @@ EXAMPLES = r"""
 RETURN = r"""
 lost:
   description: >-
-    Which keys are lost, and the command that asks for them; V(null) when none is, or without O(vault). A lost key is
-    V(missing) in RV(results).
+    A message that names the lost keys and the command to request their recovery. V(null) if no key is lost, or without
+    O(vault). A lost key has the state V(missing) in RV(results).
   returned: success
   type: str
 results:
@@ -92,11 +91,12 @@ results:
       returned: success
     state:
       description:
-        - V(missing), there is no key. V(current), nothing is to do. V(due), a successor is to be made.
-        - V(waiting), the successor exists, but has no certificate. V(ready), it can take its place. V(switched), it has
-          its place, but the services do not know it yet.
-        - V(renew), only its certificate is due, with O(keys[].reuse_key). V(shared), it is due, but other hosts
-          decrypt with the same key.
+        - V(missing) means that there is no key, V(current) that there is nothing to do, and V(due) that a successor
+          must be generated.
+        - V(waiting) means that the successor exists but has no certificate, V(ready) that it can be activated, and
+          V(switched) that it is active but the services have not loaded it yet.
+        - V(renew) means that only the certificate is due, with O(keys[].reuse_key). V(shared) means that the key is
+          due, but other hosts decrypt with the same key.
       type: str
       returned: success
     reasons:
@@ -122,16 +122,18 @@ results:
       returned: success
     made:
       description: >-
-        Since when the key has been there (UTC), by this host's record of it, the one that its receipt names, or its
-        entry in the signing register, but never earlier than its file says; else by its file.
+        When the key was first known to exist (UTC). The time is taken from this host's archive record of the key, the
+        record that its receipt names, or its entry in the signing register, but is never earlier than the time of the
+        key file. Without any of these, the time of the key file is used.
       type: str
       returned: success
     not_after:
-      description: When its certificate ends (UTC).
+      description: When the certificate expires (UTC).
       type: str
       returned: success
     renewal_id:
-      description: Its certificate's identifier (RFC 9773) if O(keys[].acme) has renewal information on it, or V(null).
+      description: >-
+        The certificate's identifier (RFC 9773) if O(keys[].acme) provides renewal information for it, or V(null).
       type: str
       returned: success
     next:
@@ -144,7 +146,8 @@ results:
       returned: success
     old:
       description: >-
-        The predecessors that are kept. A file that only has a similar name does not count, and is named in a warning.
+        The predecessors that are still on the host. A file that merely has a similar name is excluded and reported in a
+        warning.
       type: list
       elements: dict
       returned: success
@@ -158,22 +161,21 @@ results:
           type: str
           returned: success
         replaced:
-          description: >-
-            When a rotation on this host noted that it was replaced (UTC), or V(null); then no rotation removes it.
+          description: When a rotation on this host replaced the key (UTC). If V(null), no rotation will remove it.
           type: str
           returned: success
         signs:
-          description: Whether it is known to have signed only. A declared usage does not make it known.
+          description: Whether the key is known to have been used only for signing. A declared usage is not sufficient.
           type: bool
           returned: success
         retire:
           description: >-
-            Whether its time on this host is over. Never for one that signs, for one without a receipt of its archive,
-            or where its path has no other key or a rotation is under way.
+            Whether the key is due for removal from this host. Always false for a signing key, for a key without a
+            receipt, if there is no current key at the original path, and while a rotation is in progress.
           type: bool
           returned: success
 key_ids:
-  description: For each of O(key_ids), whether it is a present or replaced key of this host, or known to the vault.
+  description: For each ID in O(key_ids), whether it is a current or replaced key of this host, or known to the vault.
   returned: success
   type: dict
 error_class:

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_services
-short_description: Keep copies of certificates current, and report which services must load their keys again
+short_description: Update copies of certificates, and report which services must reload their keys
 version_added: 1.0.0
 description:
-  - A key is pending from the moment when it or its certificate changes, by whatever means, until a task names its
+  - A key becomes pending when it or its certificate changes, by any means, and remains pending until a task lists its
     version in O(notified). It is never pending while its certificate is missing or belongs to another key.
   - A key that this module sees for the first time is pending if this collection installed its certificate.
-  - The module reloads nothing. The role P(keyops.lifecycle.services#role) does.
+  - The module does not reload services. Use the role P(keyops.lifecycle.services#role) for that.
 options:
   changed_keys:
     description: References of keys that are pending even if the module sees no change.
@@ -39,7 +39,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Keep the leaf and the chain in files of their own
+- name: Write the leaf certificate and the chain to separate files
   keyops.lifecycle.key_services:
     keys:
       - key: /etc/keyops/web.key
@@ -60,11 +60,12 @@ results:
       type: bool
       returned: always
     pending:
-      description: Whether the services must be told.
+      description: Whether the services must be notified.
       type: bool
       returned: always
     version:
-      description: Digest of key ID and certificates. V(null) while services could not load them.
+      description: >-
+        Digest of the key ID and the certificates. V(null) while they are not in a state that services can load.
       type: str
       returned: always
     key_id:
@@ -72,7 +73,7 @@ results:
       type: str
       returned: always
     old_key_id:
-      description: Key ID of the key that the services know. V(null) for a new key with its first certificate.
+      description: Key ID of the key that the services last loaded. V(null) for a new key with its first certificate.
       type: str
       returned: always
 error_class:

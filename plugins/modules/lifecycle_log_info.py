@@ -12,34 +12,33 @@ module: lifecycle_log_info
 short_description: Read and verify the log of lifecycle events
 version_added: 1.0.0
 description:
-  - Runs on the controller only. Checks the whole log of the vault and returns its events.
-  - Each event holds the digest of the one before. That reveals an event that was edited, removed or moved, but not a
-    log whose end was cut off. Use O(expected_heads) for that. Receipts and approvals have heads, and you can keep
-    RV(head) of earlier runs elsewhere.
+  - Runs on the controller only. Verifies the vault's entire event log and returns its events.
+  - Each event contains the digest of the previous one. This reveals an event that was edited, removed or moved, but not
+    a truncated log. Use O(expected_heads) to detect truncation. Receipts and approvals contain heads, and you can store
+    RV(head) from earlier runs outside the vault.
 options:
   signing_certificates:
     description:
-      - Certificates of those who sign events, as PEM texts. A signed event must verify with one of them. Expired
-        ones are accepted.
-      - Without it, no signature is checked.
+      - Certificates of the event signers, in PEM format. A signed event must verify with one of them. Expired
+        certificates are accepted.
+      - If omitted, signatures are not verified.
     type: list
     elements: str
     default: []
   known_problems:
     description:
-      - Marks of problems that are explained, from RV(problems[].mark). They are reported, but do not make the log
-        invalid.
-      - A mark covers the same bytes in the same place, so any later change there is a new problem. Events that were cut
-        off have no mark.
+      - Problems to accept, identified by RV(problems[].mark). They are still reported, but do not make the log invalid.
+      - A mark covers specific bytes at a specific position, so any later change there is a new problem. Truncation has
+        no mark.
     type: list
     elements: str
     default: []
   since:
-    description: Return the events from this number on. All are checked.
+    description: Return only the events from this number onward. All events are still verified.
     type: int
     default: 1
   fail_on_problems:
-    description: Fail when the log does not verify. RV(problems) and the other values are returned anyway.
+    description: Fail if the log does not verify. RV(problems) and the other values are still returned.
     type: bool
     default: false
 extends_documentation_fragment:
@@ -54,7 +53,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Verify the log against the head of the last time
+- name: Verify the log against the head from the previous run
   keyops.lifecycle.lifecycle_log_info:
     vault:
       path: /srv/keyops/vault.db
@@ -80,7 +79,8 @@ id_file:
   returned: when the file was written
   type: str
 head:
-  description: The last event, before any gap. Keep it elsewhere and give it to O(expected_heads) the next time.
+  description: >-
+    The last event before any gap. Store it outside the vault and pass it to O(expected_heads) on the next run.
   returned: when the log was read
   type: dict
   contains:
@@ -93,33 +93,34 @@ head:
       type: str
       returned: success
 problems:
-  description: What does not verify, in the order of the log, and after that what O(expected_heads) showed.
+  description: The verification failures in log order, followed by those that O(expected_heads) revealed.
   returned: when the log was read
   type: list
   elements: dict
   contains:
     kind:
       description:
-        - V(unparsable), an event was edited or never was one.
-        - V(misplaced), an event is in another's place, or an object has a name that no event has.
-        - V(signature), the signature verifies with none of O(signing_certificates).
-        - V(broken_chain), an event or the one before it was altered or replaced.
-        - V(removed), events are missing in the middle.
-        - V(claimed_ahead), somebody took a number ahead of its turn.
-        - V(stranger), there is something among the events under a name that no object has.
-        - V(cut_off), a head that was seen before is gone or another one.
+        - V(unparsable) means that an event was edited, or that the object is not an event.
+        - V(misplaced) means that an event is stored under another event's number, or that an object's name is not a
+          valid event name.
+        - V(signature) means that the signature does not verify with any of O(signing_certificates).
+        - V(broken_chain) means that an event or the previous one was altered or replaced.
+        - V(removed) means that events are missing from the middle of the log.
+        - V(claimed_ahead) means that an event number was claimed out of sequence.
+        - V(stranger) means that an entry among the events has a name that is not a valid object name.
+        - V(cut_off) means that a previously seen head is missing or has changed.
       type: str
       returned: success
     number:
-      description: Number of the event, V(0) where there is none.
+      description: Number of the event, or V(0) if the problem concerns no event.
       type: int
       returned: success
     text:
-      description: The problem in words.
+      description: A description of the problem.
       type: str
       returned: success
     mark:
-      description: For O(known_problems). Null for V(cut_off).
+      description: The value to use in O(known_problems). V(null) for V(cut_off).
       type: str
       returned: success
     known:
@@ -127,7 +128,7 @@ problems:
       type: bool
       returned: success
 events:
-  description: The events from O(since) on that can be read.
+  description: The readable events from O(since) onward.
   returned: when the log was read
   type: list
   elements: dict
@@ -137,7 +138,7 @@ events:
       type: int
       returned: success
     previous:
-      description: SHA-256 digest of the event before.
+      description: SHA-256 digest of the previous event.
       type: str
       returned: success
     time:
@@ -146,11 +147,11 @@ events:
       returned: success
       sample: "2026-01-31T12:00:00Z"
     actor:
-      description: Who did it.
+      description: Who performed the action.
       type: str
       returned: success
     host:
-      description: The host that it was done for.
+      description: The host that the action concerned.
       type: str
       returned: success
     action:
@@ -164,19 +165,18 @@ events:
       returned: success
     on_keys:
       description: >-
-        The keys, each with C(key_id), which is empty where a key was refused before it could be read, and
-        C(detail).
+        The affected keys, each with C(key_id) and C(detail). C(key_id) is empty if the key was refused before it could
+        be read.
       type: list
       elements: dict
       returned: success
     detail:
-      description: More about it.
+      description: Further details of the event.
       type: str
       returned: success
     signed_by:
       description: >-
-        Key ID of the signer, empty for an event that is not signed. It is proven only with
-        O(signing_certificates).
+        Key ID of the signer, or empty for an unsigned event. It is verified only with O(signing_certificates).
       type: str
       returned: success
 error_class:

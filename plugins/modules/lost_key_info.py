@@ -12,27 +12,28 @@ module: lost_key_info
 short_description: Report which archived keys of a host are lost
 version_added: 1.0.0
 description:
-  - The O(vault) knows which archived key belongs at which place of a host. This module checks whether each place has
-    its key, whole.
-  - Run it to see which keys a rebuilt host needs back. C(keyops.lifecycle.request) and
-    C(keyops.lifecycle.restore_host) ask for the keys that it reports as lost.
+  - The O(vault) records which archived key belongs at which location on a host. This module checks that each location
+    holds its key, and that the key is intact.
+  - Use it to find out which keys a rebuilt host needs. The playbooks C(keyops.lifecycle.request) and
+    C(keyops.lifecycle.restore_host) request the keys that it reports as lost.
 options:
   former_host:
-    description: An earlier inventory name of this host. The keys archived under that name belong here, too.
+    description: A previous inventory name of this host. Keys archived under that name are treated as keys of this host.
     type: str
   key_owner:
     description: >-
-      If the vault does not know this host, its former name is inferred. It is the host that archived keys of this
+      Used to infer the former name of a host that the vault does not know. That is the host which archived keys of this
       owner, has one of the paths in O(keys) or O(places), and is no longer in the inventory.
     type: str
   places:
-    description: Only these key references. Without it, every place of the host where an archived key belongs.
+    description: >-
+      Check only these key references. By default, every location on the host with an archived key is checked.
     type: list
     elements: str
   keys:
     description: >-
-      The keys that are known to be on the host, with passphrases and PINs where they have any. The filter
-      P(keyops.lifecycle.key_options#filter) makes the list from C(keyops_keys).
+      The keys that are expected on the host, with their passphrases and PINs, if any. The filter
+      P(keyops.lifecycle.key_options#filter) builds this list from C(keyops_keys).
     type: list
     elements: dict
     default: []
@@ -61,20 +62,20 @@ author:
 """
 
 EXAMPLES = r"""
-- name: See what the host has lost
+- name: Check which keys the host has lost
   keyops.lifecycle.lost_key_info:
     vault:
       path: /srv/keyops/vault.db
   register: known
 
-- name: Show the places
+- name: Show their locations
   ansible.builtin.debug:
     msg: "{{ known.results | selectattr('state', 'eq', 'lost') | map(attribute='key') }}"
 """
 
 RETURN = r"""
 results:
-  description: One item per place.
+  description: One item per key location.
   returned: success
   type: list
   elements: dict
@@ -85,19 +86,20 @@ results:
       returned: always
     state:
       description:
-        - V(sound) when the archived key is there, whole. V(lost) when there is no key.
-        - V(other) when another key is there, V(unreadable) when the file or object there cannot be read as a whole key.
-        - V(unknown) when the vault has no key that this host archived from there.
+        - V(sound) if the archived key is present and intact. V(lost) if there is no key.
+        - V(other) if a different key is present. V(unreadable) if the file or object cannot be read as an intact key.
+        - V(unknown) if the vault has no key that this host archived from this location.
       type: str
       returned: always
       sample: lost
     named:
       description: >-
-        Whether O(places) or O(keys) names the place. What the vault alone says is no place to write a key to.
+        Whether the location is listed in O(places) or O(keys). Do not write a key to a location that only the vault
+        names.
       type: bool
       returned: always
     text:
-      description: All of this in a sentence, with what to do.
+      description: A sentence that describes the state and the remedy.
       type: str
       returned: always
     problem:
@@ -113,7 +115,7 @@ results:
       type: str
       returned: always
     usage:
-      description: What the archived key is for.
+      description: The usage of the archived key.
       type: str
       returned: always
       sample: key_transport
@@ -123,24 +125,24 @@ results:
       returned: always
       sample: rsa-3072
     first_archived:
-      description: When it was archived for the first time, UTC. It was made before that.
+      description: When the key was first archived (UTC). It was generated before that time.
       type: str
       returned: always
       sample: "2026-01-31T12:00:00Z"
     last_archived:
-      description: When it was archived last, UTC.
+      description: When the key was last archived (UTC).
       type: str
       returned: always
       sample: "2026-01-31T12:00:00Z"
     certificates:
-      description: Its certificates, the newest first, each with C(subject) and C(not_after).
+      description: The key's certificates, newest first, each with C(subject) and C(not_after).
       type: list
       elements: dict
       returned: always
     earlier:
       description: >-
-        Key IDs of other keys that this host archived from there, the latest first. Only for O(places) where no archived
-        key is lost.
+        IDs of other keys that this host archived from this location, most recent first. Only for O(places) where no
+        archived key is lost.
       type: list
       elements: str
       returned: always
@@ -149,9 +151,7 @@ unknown_host:
   returned: success
   type: str
 open_requests:
-  description: >-
-    The recovery requests that this host has made and whose time is not over, each with C(request_id), C(key_ids) and
-    C(expires).
+  description: The unexpired recovery requests of this host, each with C(request_id), C(key_ids) and C(expires).
   returned: success
   type: list
   elements: dict

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: private_key_info
-short_description: Report the public facts of private keys and the evidence of their usage
+short_description: Report public information and usage evidence for private keys
 version_added: 1.0.0
 description:
-  - Reports each key's ID, algorithm, usage, container and file, but never its material.
-  - Gathers the evidence of its usage on the host, which is certificates and certificate requests for the same public
-    key, SSH, and the receipt of its archive. Reports whether the key may be archived, or why not.
-  - With O(search) it discovers private keys and certificates below given folders.
+  - Reports each key's ID, algorithm, usage, container and file, but never private key material.
+  - Collects the usage evidence on the host, namely certificates and CSRs for the same public key, SSH files, and the
+    key's receipt. Reports whether the key can be archived and, if not, why.
+  - With O(search), discovers private keys and certificates in the given directories.
   - The module does not fail for a key that is missing or cannot be read. Check RV(results[].exists) and
     RV(results[].error).
 options:
@@ -28,8 +28,8 @@ options:
       key:
         description:
           - Key reference, an absolute path or the C(pkcs11:) URI (RFC 7512) of a key on a token.
-          - With several keys in one PKCS#12 file, C(#) behind the path names one, by its friendly name or the first
-            digits of its key ID (C(/srv/anna.p12#2019)).
+          - To select one of several keys in a PKCS#12 file, append C(#) and its friendly name or the first digits of
+            its key ID (C(/srv/anna.p12#2019)).
         type: str
         required: true
       passphrase:
@@ -37,84 +37,85 @@ options:
         type: str
       pin:
         description:
-          - User PIN of the token, unless C(pin-source) is in the URI. It is tried once. There is one login for each
-            token, so it is enough to give it in one item, or in O(tokens).
+          - User PIN of the token, unless the URI has C(pin-source). It is tried once. The module logs in once per
+            token, so it is enough to specify the PIN in one item, or in O(tokens).
           - Without a login, a token shows no private keys.
         type: str
       usage:
         description:
           - The usage that would be declared when the key is archived.
-          - You need it only to see how M(keyops.lifecycle.key_archive) would judge a key that does not carry its usage.
+          - Only needed to see how M(keyops.lifecycle.key_archive) would evaluate a key that does not contain its usage.
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
       certificates:
-        description: Paths on the host of certificates and certificate requests for this key.
+        description: Paths of certificates and CSRs for this key on the host.
         type: list
         elements: path
         default: []
   search:
     description:
-      - Discovers private keys, certificates and certificate requests below folders, by content and not by name, and the
-        entries of C(authorized_keys) files.
+      - Discovers private keys, certificates and CSRs in directories, by content rather than by file name. Also reports
+        the entries of C(authorized_keys) files.
       - Private keys are found in PEM (several in a file, and inside other text such as configuration files), DER,
         PKCS#12, OpenSSH's and PuTTY's formats and Java keystores (JKS), encrypted ones too. Certificates are found in
         PEM, DER, PKCS#7, PKCS#12 and Java keystores.
       - Symbolic links are not followed, a file with several hard links is read once, and only regular files are opened.
-        Of a file over 1 MiB only the beginning is read. RV(not_looked_at) names everything that was left out.
-      - Of one file at most 500 keys are returned, 16 of them unreadable.
+        Only the beginning of a file over 1 MiB is read. RV(not_looked_at) lists everything that was skipped.
+      - At most 500 keys are returned per file, of which at most 16 are unreadable ones.
     type: dict
     suboptions:
       paths:
-        description: Absolute paths of folders on the host.
+        description: Absolute paths of directories on the host.
         type: list
         elements: path
         required: true
       missing_paths:
         description:
-          - What to do if one of the O(search.paths) is no folder on the host. V(fail) fails and searches nothing,
-            V(tell) searches the others and names it in RV(not_looked_at).
-          - V(ignore) searches the others and does not mention paths that do not exist.
+          - What to do if one of O(search.paths) is not a directory on the host. V(fail) fails without searching.
+            V(tell) searches the other paths and reports it in RV(not_looked_at).
+          - V(ignore) searches the other paths and does not report paths that do not exist.
         type: str
         choices: [fail, tell, ignore]
         default: fail
       recursive:
-        description: Whether to search the folders below them, too.
+        description: Whether to search subdirectories.
         type: bool
         default: true
       exclude:
         description:
-          - Absolute paths of folders and files that are not searched. In a part of the path, C(*) stands for any text
-            and C(?) for one character, so V(/srv/*/cache) is the folder C(cache) of every folder in C(/srv).
-          - A name without a slash excludes every folder and file of that name.
+          - Absolute paths of directories and files to skip. Within a path component, C(*) matches any text and C(?)
+            matches one character, so V(/srv/*/cache) matches C(cache) in every subdirectory of C(/srv).
+          - A name without a slash excludes every directory and file of that name.
         type: list
         elements: str
         default: []
       one_file_system:
         description:
           - Whether to stay on the file system of each of the O(search.paths).
-          - When V(false), network file systems are entered too. The kernel's own ones (C(/proc), C(/sys)) never are.
+          - If V(false), network file systems are also searched. Kernel file systems (C(/proc), C(/sys)) never are.
         type: bool
         default: true
       max_files:
-        description: How many files to read at most.
+        description: Maximum number of files to read.
         type: int
         default: 1000000
       max_seconds:
         description:
-          - How long to search at most. The results until then are returned, and RV(searched.complete) is V(false).
+          - Maximum duration of the search. When it is reached, the results so far are returned and
+            RV(searched.complete) is V(false).
         type: int
         default: 300
       max_results:
         description:
-          - How many rows each of RV(results), RV(certificates), RV(certificate_requests) and RV(authorized_keys) may
-            have. Further rows are counted in RV(not_looked_at), and RV(searched.complete) is V(false).
-          - A row has about 1 kB. Ansible takes 0.2 seconds for a result of 1 MB and 2.7 seconds for one of 10 MB.
+          - Maximum number of rows in each of RV(results), RV(certificates), RV(certificate_requests) and
+            RV(authorized_keys). Further rows are counted in RV(not_looked_at), and RV(searched.complete) is V(false).
+          - A row is about 1 kB. Ansible takes 0.2 seconds to process a result of 1 MB, and 2.7 seconds for 10 MB.
         type: int
         default: 5000
       contents:
         description:
-          - Whether to return certificates and requests whole, in RV(certificates[].content). The fleet audit verifies
-            signatures with them.
+          - Whether to return complete certificates and CSRs, in RV(certificates[].content). The fleet audit uses them
+            to verify signatures.
         type: bool
         default: false
       propose:
@@ -124,9 +125,10 @@ options:
         default: false
       passphrases:
         description:
-          - Passphrases to try on the PKCS#12 files and encrypted keys of the search, for their public facts.
-          - Whoever owns one of these files can make each try cost up to a second, so the tries come last and share the
-            rest of O(search.max_seconds).
+          - Passphrases to try on the PKCS#12 files and encrypted keys that are found, in order to read their public
+            information.
+          - The owner of such a file can make each attempt take up to a second, so the attempts run last and share the
+            remainder of O(search.max_seconds).
         type: list
         elements: dict
         default: []
@@ -138,7 +140,7 @@ options:
   tokens:
     description:
       - PKCS#11 tokens on which all private keys are discovered. Certificates on a token are evidence for all keys.
-      - The library python-pkcs11 is needed on the host.
+      - Requires python-pkcs11 on the host.
     type: list
     elements: dict
     default: []
@@ -153,7 +155,7 @@ options:
         type: str
   authorized_keys:
     description:
-      - Further files on the host in C(authorized_keys) format. Keys in these files may not be archived.
+      - Additional files on the host in C(authorized_keys) format. Keys listed in these files cannot be archived.
       - The files of C(AuthorizedKeysFile) of the local users, C(/etc/ssh/authorized_keys*) and the host keys are always
         checked.
     type: list
@@ -182,7 +184,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: See whether the mail key may be archived
+- name: Check whether the mail key can be archived
   keyops.lifecycle.private_key_info:
     keys:
       - key: /etc/keyops/mail.key
@@ -190,7 +192,7 @@ EXAMPLES = r"""
           - /etc/keyops/mail.pem
   register: mail_key
 
-- name: Discover what is on the host
+- name: Discover keys and certificates on the host
   keyops.lifecycle.private_key_info:
     search:
       paths:
@@ -198,7 +200,7 @@ EXAMPLES = r"""
         - /srv
   register: discovered
 
-- name: Discover what is on a host with a large file server
+- name: Discover keys and certificates on a large file server
   keyops.lifecycle.private_key_info:
     search:
       paths:
@@ -212,14 +214,14 @@ EXAMPLES = r"""
         - passphrase: "{{ keystore_passphrase }}"
   register: discovered
 
-- name: Discover what is on the host's token
+- name: Discover the keys on the host's token
   keyops.lifecycle.private_key_info:
     tokens:
       - uri: pkcs11:token=ops?module-path=/usr/lib/softhsm/libsofthsm2.so
         pin: "{{ ops_pin }}"
   register: on_token
 
-- name: Name the keys that may not be archived, and why
+- name: List the keys that cannot be archived, with the reasons
   ansible.builtin.debug:
     msg: "{{ item.key }}: {{ item.refusal.message }}"
   loop: "{{ discovered.results | selectattr('refusal') }}"
@@ -229,23 +231,23 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: One item per item of O(keys), in the same order, then one per key that O(search) has found.
+  description: One item per item of O(keys), in the same order, followed by one per key that O(search) found.
   returned: always
   type: list
   elements: dict
   contains:
     key:
-      description: The key reference. In the path of a found key, bytes that are no printable text are escaped.
+      description: The key reference. Non-printable bytes in the path of a discovered key are escaped.
       type: str
       returned: always
     found:
-      description: Whether O(search) has found it.
+      description: Whether the key was found by O(search).
       type: bool
       returned: always
     part:
       description:
-        - Which private key of its file it is, counted from 1 in the file's order. V(null) when the file has one only.
-        - M(keyops.lifecycle.key_archive) takes files with one key.
+        - Position of the private key in its file, starting at 1. V(null) if the file holds only one key.
+        - M(keyops.lifecycle.key_archive) requires files with one key.
       type: int
       returned: always
     exists:
@@ -264,10 +266,10 @@ results:
       sample: rsa-3072
     usage:
       description:
-        - The usage that the key carries inside itself, or that its attributes on a token bind it to, or V(null).
-        - On a token, every key that may sign has V(signature), since attributes do not distinguish the three usages
-          that sign.
-        - V(conflict) when it carries several, or one that cannot be read.
+        - The usage stored in the key, or implied by its attributes on a token, or V(null).
+        - On a token, every key that can sign is reported as V(signature), because the attributes do not distinguish the
+          three signing usages.
+        - V(conflict) if the key contains several usages, or one that cannot be read.
       type: str
       returned: always
       sample: key_transport
@@ -275,10 +277,10 @@ results:
       description:
         - V(pkcs8), V(encrypted-pkcs8), V(traditional), V(openssh), V(pkcs12) or V(token). V(null) when the key cannot
           be read.
-        - For keys that O(search) has found also V(putty), V(jks), V(jceks), V(openpgp) and V(ssh1).
-          Keys in Java keystores are known by their certificates.
-        - Of V(openpgp), V(ssh1), a V(pkcs12) that no passphrase opens and a keystore that cannot be read to its end
-          there is a row without a key ID, and RV(results[].error) says that it was not opened.
+        - For keys found by O(search), also V(putty), V(jks), V(jceks), V(openpgp) and V(ssh1). Keys in Java keystores
+          are identified by their certificates.
+        - V(openpgp), V(ssh1), a V(pkcs12) file that no passphrase decrypts, and a keystore that cannot be read
+          completely each yield a row without a key ID. RV(results[].error) then reports that the file was not opened.
       type: str
       returned: always
     encrypted:
@@ -286,7 +288,7 @@ results:
       type: bool
       returned: always
     public_key:
-      description: The public key in PEM. A certificate can be issued from it for keys that cannot sign a request.
+      description: The public key in PEM format. It can be used to issue a certificate for a key that cannot sign a CSR.
       type: str
       returned: always
     mode:
@@ -303,24 +305,24 @@ results:
       type: str
       returned: always
     uid:
-      description: The number of the file's owner.
+      description: The numeric ID of the file's owner.
       type: int
       returned: always
     gid:
-      description: The number of the file's group.
+      description: The numeric ID of the file's group.
       type: int
       returned: always
     modified:
-      description: When the file was written last. V(null) when it cannot be read.
+      description: When the file was last modified. V(null) if it cannot be read.
       type: str
       returned: always
       sample: '2026-01-01T00:00:00Z'
     hard_links:
-      description: How many names the file has. Only the first that was seen has a row.
+      description: Number of hard links to the file. Only the first one found is reported.
       type: int
       returned: always
     token:
-      description: Where a key on a token is, and the token's facts about it. V(null) for a file.
+      description: The location and attributes of a key on a token. V(null) for a file.
       type: dict
       returned: always
       contains:
@@ -333,11 +335,11 @@ results:
           type: str
           returned: always
         manufacturer:
-          description: Who made the token.
+          description: Manufacturer of the token.
           type: str
           returned: always
         model:
-          description: Its model.
+          description: Model of the token.
           type: str
           returned: always
         object:
@@ -349,27 +351,26 @@ results:
           type: str
           returned: always
         key_type:
-          description: Its type, as PKCS#11 calls it.
+          description: The PKCS#11 key type.
           type: str
           returned: always
           sample: RSA
         attributes:
           description:
-            - The attributes on the token, in lower case, as evidence. A key with C(sign) or C(sign_recover) signs, and
-              may not be archived, whatever is declared.
-            - A key with C(modifiable) is bound to no usage, since that can still be changed.
+            - The key's attributes on the token, in lower case. A key with C(sign) or C(sign_recover) is a signing key
+              and cannot be archived, regardless of its declared usage.
+            - A key with C(modifiable) is not bound to a usage, because its attributes can still be changed.
           type: dict
           returned: always
           sample: {decrypt: true, extractable: true, modifiable: false, sensitive: true, sign: false}
     evidence:
-      description: What shows the key's usage. V(null) when the key cannot be read.
+      description: The evidence of the key's usage. V(null) if the key cannot be read.
       type: dict
       returned: always
       contains:
         certificates:
           description:
-            - The named certificates and certificate requests, then those that the search found for this key, at most
-              32.
+            - The specified certificates and CSRs, followed by those that the search found for this key, at most 32.
           type: list
           elements: dict
           returned: success
@@ -397,7 +398,7 @@ results:
               elements: str
               returned: always
             extended_key_usage:
-              description: The purposes, by name where it is known, otherwise as OID. V(null) without the extension.
+              description: The extended key usages, by name if known, otherwise as OIDs. V(null) without the extension.
               type: list
               elements: str
               returned: always
@@ -406,18 +407,18 @@ results:
               type: str
               returned: always
             not_before:
-              description: When its validity period starts. V(null) for a certificate request.
+              description: Start of the validity period. V(null) for a CSR.
               type: str
               returned: always
               sample: '2026-01-01T00:00:00Z'
             not_after:
-              description: When it ends. V(null) for a certificate request.
+              description: End of the validity period. V(null) for a CSR.
               type: str
               returned: always
               sample: '2031-01-01T00:00:00Z'
         certified_usages:
           description:
-            - The usages that the key's certificates and CSRs show. One that allows everything shows none.
+            - The usages that the key's certificates and CSRs indicate. One that allows everything indicates none.
             - A certificate for C(serverAuth) or C(clientAuth) only shows V(authentication), even if it allows
               C(keyEncipherment) or C(keyAgreement) in addition to C(digitalSignature).
           type: list
@@ -425,7 +426,7 @@ results:
           returned: success
           sample: [authentication]
         ssh_uses:
-          description: Files of SSH that contain the public key, at most 32.
+          description: SSH files that contain the public key, at most 32.
           type: list
           elements: str
           returned: success
@@ -448,13 +449,13 @@ results:
               returned: always
     archivable:
       description:
-        - Whether the evidence on this host allows the key to be archived. The vault may know more.
-        - Nothing is wrapped to find out whether a token gives the key out, so M(keyops.lifecycle.key_archive) may
-          still refuse it as C(NotWrappable), when it is not extractable or of a type that the token does not wrap.
+        - Whether the evidence on this host allows the key to be archived. The vault may hold further evidence.
+        - The module does not test whether a token can wrap the key. M(keyops.lifecycle.key_archive) may therefore still
+          refuse it with C(NotWrappable), if it is not extractable or the token cannot wrap its type.
       type: bool
       returned: always
     refusal:
-      description: Why it may not be archived. V(null) when it may, or when something could not be read.
+      description: Why the key cannot be archived. V(null) if it can, or if something could not be read.
       type: dict
       returned: always
       contains:
@@ -481,20 +482,21 @@ results:
           returned: when something cannot be read
 certificates:
   description:
-    - One item per certificate that O(search) has found, however many copies of it there are.
-    - Nothing in it is verified. Names may hold anything, so characters that are not printable are escaped, and what is
-      longer than 512 characters is cut.
+    - One item per distinct certificate that O(search) found.
+    - The certificates are not validated. Names can contain anything, so non-printable characters are escaped and values
+      are truncated to 512 characters.
   returned: with O(search)
   type: list
   elements: dict
   contains:
     paths:
-      description: The files that have it, at most 8. They can be Java keystores or PKCS#12 files, too.
+      description: >-
+        The files that contain the certificate, at most 8. These can include Java keystores and PKCS#12 files.
       type: list
       elements: str
       returned: always
     more_paths:
-      description: How many more files have it.
+      description: Number of additional files that contain it.
       type: int
       returned: always
     key_id:
@@ -523,12 +525,12 @@ certificates:
       type: str
       returned: always
     not_before:
-      description: When it begins. V(null) when that cannot be read.
+      description: Start of the validity period. V(null) if it cannot be read.
       type: str
       returned: always
       sample: '2026-01-01T00:00:00Z'
     not_after:
-      description: When it ends. V(null) when that cannot be read.
+      description: End of the validity period. V(null) if it cannot be read.
       type: str
       returned: always
       sample: '2031-01-01T00:00:00Z'
@@ -538,39 +540,39 @@ certificates:
       elements: str
       returned: always
     extended_key_usage:
-      description: The purposes, by name where it is known, otherwise as OID. V(null) without the extension.
+      description: The extended key usages, by name if known, otherwise as OIDs. V(null) without the extension.
       type: list
       elements: str
       returned: always
     ca:
-      description: Whether its basic constraints say that it is an authority's.
+      description: Whether the basic constraints mark it as a CA certificate.
       type: bool
       returned: always
     self_signed:
       description:
-        - Whether it names itself as its issuer, by the name and by the key identifiers where it has them.
+        - Whether its issuer matches its subject, by name and, if present, by key identifiers.
         - The signature is not verified.
       type: bool
       returned: always
     content:
       description:
-        - Base64 of its DER. V(null) without O(search.contents), for a self-signed authority, and when it has more than
-          32 KiB.
+        - The Base64-encoded DER. V(null) without O(search.contents), for a self-signed CA certificate, and above 32
+          KiB.
       type: str
       returned: always
 certificate_requests:
-  description: One item per certificate request (PKCS#10) that O(search) has found, however many copies there are.
+  description: One item per distinct CSR (PKCS#10) that O(search) found.
   returned: with O(search)
   type: list
   elements: dict
   contains:
     paths:
-      description: The files that have it, at most 8.
+      description: The files that contain the CSR, at most 8.
       type: list
       elements: str
       returned: always
     more_paths:
-      description: How many more files have it.
+      description: Number of additional files that contain it.
       type: int
       returned: always
     key_id:
@@ -582,7 +584,7 @@ certificate_requests:
       type: str
       returned: always
     fingerprint:
-      description: SHA-256 of the request.
+      description: SHA-256 digest of the CSR.
       type: str
       returned: always
     subject:
@@ -590,24 +592,24 @@ certificate_requests:
       type: str
       returned: always
     key_usage:
-      description: The requested bits by their names in RFC 5280. V(null) when none are asked for.
+      description: The requested key usage bits, by their names in RFC 5280. V(null) if none are requested.
       type: list
       elements: str
       returned: always
     extended_key_usage:
-      description: The requested purposes, by name where it is known. V(null) when none are asked for.
+      description: The requested extended key usages, by name if known. V(null) if none are requested.
       type: list
       elements: str
       returned: always
     content:
-      description: Base64 of its DER. V(null) without O(search.contents), and when it has more than 32 KiB.
+      description: The Base64-encoded DER. V(null) without O(search.contents), and above 32 KiB.
       type: str
       returned: always
 authorized_keys:
   description:
-    - One item per entry in the files in which this host's SSH server looks for the keys of its local accounts, in
-      O(authorized_keys), and in files below O(search.paths) whose names begin with C(authorized_keys).
-    - Comments are not returned, and of options their names only, since both may hold secrets.
+    - One item per entry in the files that this host's SSH server reads for its local accounts, in O(authorized_keys),
+      and in files under O(search.paths) whose names begin with C(authorized_keys).
+    - Comments and option values are not returned, because they may contain secrets.
   returned: with O(search)
   type: list
   elements: dict
@@ -621,12 +623,12 @@ authorized_keys:
       type: int
       returned: always
     type:
-      description: SSH's name of the type of key.
+      description: The SSH key type.
       type: str
       returned: always
       sample: ssh-ed25519
     key_id:
-      description: The key ID. V(null) for types that have none, which are those of FIDO tokens, and for broken lines.
+      description: The key ID. V(null) for FIDO key types, which have none, and for malformed lines.
       type: str
       returned: always
     algorithm:
@@ -634,7 +636,7 @@ authorized_keys:
       type: str
       returned: always
     options:
-      description: Names of the entry's options, of those that C(sshd(8)) documents.
+      description: Names of the entry's options, limited to those that C(sshd(8)) documents.
       type: list
       elements: str
       returned: always
@@ -648,7 +650,7 @@ authorized_keys:
       type: str
       returned: always
 receipts:
-  description: All receipts of this host, also of keys that are gone.
+  description: All receipts on this host, including those of keys that no longer exist.
   returned: with O(search)
   type: list
   elements: dict
@@ -680,7 +682,7 @@ public_keys:
   returned: with O(search)
   type: dict
 proposals:
-  description: One item per key that O(search) has found, for M(keyops.lifecycle.key_adoption).
+  description: One item per key that O(search) found, for M(keyops.lifecycle.key_adoption).
   returned: with O(search.propose)
   type: list
   elements: dict
@@ -704,34 +706,36 @@ proposals:
       type: str
       returned: always
 searched:
-  description: What the search has done.
+  description: Statistics of the search.
   returned: with O(search)
   type: dict
   contains:
     files:
-      description: How many files it has opened.
+      description: Number of files opened.
       type: int
       returned: always
     folders:
-      description: How many folders it has listed.
+      description: Number of directories listed.
       type: int
       returned: always
     seconds:
-      description: How long it took.
+      description: Duration of the search.
       type: float
       returned: always
     complete:
       description:
-        - Whether no bound (O(search.max_files), O(search.max_seconds), O(search.max_results)) has cut it short.
-        - Single files and folders that could not be read are named in RV(not_looked_at), and do not count here.
+        - Whether the search finished without reaching a limit (O(search.max_files), O(search.max_seconds),
+          O(search.max_results)).
+        - Individual files and directories that could not be read are listed in RV(not_looked_at) and do not affect this
+          value.
       type: bool
       returned: always
 not_looked_at:
   description:
-    - Everything that could have shown a key or its usage and was not searched, one sentence each.
-    - The search names at most 100, and the number of the others.
-    - When a host returns more rows of a kind than its search was let return (O(search.max_results)), the controller
-      leaves the others out, says so here and sets RV(searched.complete) to V(false).
+    - Everything that was skipped but could have revealed a key or its usage, one sentence each.
+    - The search lists at most 100 entries, followed by the number of the remaining ones.
+    - If a host returns more rows of one kind than O(search.max_results) allows, the controller drops the excess,
+      reports that here, and sets RV(searched.complete) to V(false).
   returned: always
   type: list
   elements: str

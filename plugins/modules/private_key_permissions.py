@@ -9,14 +9,14 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: private_key_permissions
-short_description: Set mode, owner and group of private keys that exist
+short_description: Set the mode, owner and group of existing private keys
 version_added: 1.0.0
 description:
-  - Mends the files of private keys that M(keyops.lifecycle.fleet_audit) names in
+  - Fixes the permissions of the key files that M(keyops.lifecycle.fleet_audit) lists in
     RV(keyops.lifecycle.fleet_audit#module:audit.repairs).
-  - Touches nothing but a regular file with one name that holds the expected private key. No folder on the way and no
-    link that another user owns can lead it elsewhere.
-  - The usage of a key, its algorithm and its content stay as they are.
+  - Changes only a regular file that has a single hard link and holds the expected private key. A parent directory or
+    link that another user owns cannot redirect the change to a different file.
+  - The key's content, usage and algorithm are not changed.
 options:
   keys:
     description: The keys.
@@ -31,16 +31,16 @@ options:
       key_id:
         description:
           - The key ID that the file must have.
-          - Without it, any private key will do, also an encrypted one whose public key cannot be read.
+          - If omitted, any private key is accepted, including an encrypted one whose public key cannot be read.
         type: str
       mode:
-        description: The mode, octal. Without it, the mode stays.
+        description: The mode, in octal. If omitted, it is not changed.
         type: str
       owner:
-        description: The owner. Without it, the owner stays.
+        description: The owner. If omitted, it is not changed.
         type: str
       group:
-        description: The group. Without it, the group stays.
+        description: The group. If omitted, it is not changed.
         type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.step
@@ -77,15 +77,15 @@ results:
       type: bool
       returned: always
     before:
-      description: The file's C(mode), C(owner) and C(group) as they were.
+      description: The file's C(mode), C(owner) and C(group) before the task.
       type: dict
       returned: always
     after:
-      description: What they are now.
+      description: The same values after the task.
       type: dict
       returned: always
     error:
-      description: Why the file was left alone, or V(null).
+      description: Why the file was not changed, or V(null).
       type: str
       returned: always
 error_class:

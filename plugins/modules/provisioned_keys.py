@@ -15,8 +15,8 @@ description:
   - Does the work of M(keyops.lifecycle.private_key), M(keyops.lifecycle.key_archive), M(keyops.lifecycle.csr) and
     M(keyops.lifecycle.key_certificate), in this order and with the same options, checks and results. It then adds the
     new certificates to the archive records.
-  - A host that has all its keys and certificates is called once. The roles P(keyops.lifecycle.provision#role) and
-    P(keyops.lifecycle.rotate#role) use this module.
+  - A host that already has all its keys and certificates is contacted only once. The roles
+    P(keyops.lifecycle.provision#role) and P(keyops.lifecycle.rotate#role) use this module.
   - For O(serve), it only reports whether M(keyops.lifecycle.key_services) has work to do.
   - If an archived key is lost, the other keys are processed before the task fails with RV(error_class=KeyLost). If a
     certificate is refused, the other certificates are installed first. Any other failure stops the task at once.
@@ -37,7 +37,7 @@ attributes:
     description: A second run with the same options changes nothing, except with O(generate[].regenerate=always).
     support: partial
     details:
-      - O(generate[].regenerate=always) makes a new key on every run.
+      - O(generate[].regenerate=always) generates a new key on every run.
 seealso:
   - module: keyops.lifecycle.private_key
   - module: keyops.lifecycle.key_archive
@@ -65,7 +65,7 @@ generated:
   description:
     - What M(keyops.lifecycle.private_key) returns for O(generate).
     - RV(archived), RV(requested) and RV(certified) have the same members.
-  returned: when it got that far
+  returned: when this step was reached
   type: dict
   contains:
     changed:
@@ -73,30 +73,30 @@ generated:
       type: bool
       returned: always
     skipped:
-      description: That there were no such keys.
+      description: Whether the step was skipped because it had no keys.
       type: bool
-      returned: when there were none
+      returned: when the step had no keys
     results:
       description: One item per item of the option.
       type: list
       elements: dict
-      returned: when there were any
+      returned: when the step had keys
 archived:
   description: What M(keyops.lifecycle.key_archive) returns for O(archive).
-  returned: when it got that far
+  returned: when this step was reached
   type: dict
 requested:
   description: What M(keyops.lifecycle.csr) returns for O(request).
-  returned: when it got that far
+  returned: when this step was reached
   type: dict
 certified:
   description: What M(keyops.lifecycle.key_certificate) returns for O(certify).
-  returned: when it got that far
+  returned: when this step was reached
   type: dict
   version_added: 1.0.0
 services_outdated:
   description: Whether M(keyops.lifecycle.key_services) must run for O(serve).
-  returned: when it got that far
+  returned: when this step was reached
   type: bool
   version_added: 1.0.0
 error_class:

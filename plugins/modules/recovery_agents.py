@@ -12,11 +12,13 @@ module: recovery_agents
 short_description: Converge the archive to the inventory's recovery groups
 version_added: 1.0.0
 description:
-  - Stores the agents' replies, compares all records with O(recovery_groups), completes what has all its signatures, and
-    writes the letters that are due. Agents answer them with the command C(keyops-agent).
-  - It changes agents and thresholds, adds post-quantum layers, asks for proofs, and has replaced shares destroyed. It
-    also writes the letters for open recovery requests and decisions.
-  - It runs on the controller. Repeat it until RV(converged) is true. On a vault server it needs the duty C(migrator).
+  - Stores the agents' replies, compares all archive records with O(recovery_groups), completes the changes that have
+    all required signatures, and writes the letters that are due. Agents answer letters with the command
+    C(keyops-agent).
+  - The module changes agents and thresholds, adds post-quantum layers, requests proofs, and arranges the destruction of
+    replaced shares. It also writes the letters for pending recovery requests and decisions.
+  - Runs on the controller. Repeat the task until RV(converged) is true. On a vault server, it requires the duty
+    C(migrator).
 options:
   letters_dir:
     description:
@@ -28,10 +30,10 @@ options:
     description: ID of a frozen key that the agents are asked to unfreeze. Later runs remember it.
     type: str
   reason:
-    description: Why O(unfreeze) is asked for. The agents sign it.
+    description: The reason for O(unfreeze). The agents sign it.
     type: str
   expected_heads:
-    description: Heads that the event log must have before shares are destroyed.
+    description: Heads that the event log must contain before shares are destroyed.
 extends_documentation_fragment:
   - keyops.lifecycle.options.expected_heads
   - keyops.lifecycle.recovery_groups
@@ -61,11 +63,11 @@ EXAMPLES = r"""
 
 RETURN = r"""
 converged:
-  description: Whether the vault and the inventory agree, and nobody is awaited.
+  description: Whether the vault matches the inventory and no reply is outstanding.
   returned: success
   type: bool
 results:
-  description: One item for each open letter.
+  description: One item per pending letter.
   returned: success
   type: list
   elements: dict
@@ -100,16 +102,16 @@ results:
       returned: success
       type: bool
 codes:
-  description: The codes that the officer tells the agents by telephone, by subject; or null.
+  description: The codes that the officer reads to the agents by telephone, by subject, or V(null).
   returned: success
   type: dict
 problems:
-  description: What no letter can solve, each with its remedy.
+  description: Problems that letters cannot solve, each with its remedy.
   returned: success
   type: list
   elements: str
 lines:
-  description: What was done, the plan, and who is awaited. The wording may change.
+  description: What was done, the plan, and whose replies are outstanding. The wording may change.
   returned: success
   type: list
   elements: str

@@ -9,30 +9,31 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: recovery_approval
-short_description: Release a recovery agent's shares to one recovery request
+short_description: Approve a recovery request by releasing an agent's shares
 version_added: 1.0.0
 description:
   - Runs on the agent's own machine, with C(connection=local); other connections are rejected. The agent's keys never
     leave it.
-  - Recomputes the request's ID, verifies the requester's signature, opens the agent's own shares, and compares
-    record, share and request. Then it encrypts the shares to the request's one-time key and signs the approval.
-  - Nothing is released for a request that the agent's own key made, for another owner, after its time, or for a
-    frozen key.
-  - One run approves all keys of the request. If this agent has no sound share of a key, RV(results[].problems) and a
-    warning report it, and the other keys are approved. If there is nothing to release at all, that is an error.
+  - Recomputes the ID of the recovery request, verifies the requester's signature, decrypts the agent's shares, and
+    checks that the archive record, the share and the request match. It then encrypts the shares to the request's
+    ephemeral key and signs the approval.
+  - No shares are released if the request was signed with the agent's own key, is for a different owner or has expired,
+    or if the key is frozen.
+  - One run approves all requested keys. If the agent has no valid share of a key, RV(results[].problems) and a warning
+    report this, and the other keys are approved. The task fails if no share can be released.
 options:
   request_id:
-    description: The request's ID, as the agent got it out of band.
+    description: ID of the recovery request, as the agent received it out of band.
     type: str
     required: true
   expected_owner:
-    description: The owner of the keys, as the agent got the name out of band.
+    description: The key owner, as the agent received the name out of band.
     type: str
     required: true
   allow_file:
     description:
-      - Allows keys that were archived from a token to go into files, if the request asks for that.
-      - Without it nothing is released for such a key. A request for a token needs no permission.
+      - Allow keys that were archived from a token to be recovered to files, if the recovery request specifies that.
+      - Otherwise no share is released for such a key. Recovery to a token does not require this option.
     type: bool
     default: false
 extends_documentation_fragment:
@@ -95,11 +96,11 @@ EXAMPLES = r"""
 
 RETURN = r"""
 request_id:
-  description: The request that was approved.
+  description: ID of the approved recovery request.
   returned: success
   type: str
 key_owner:
-  description: Whose keys the request is for.
+  description: The owner of the requested keys.
   returned: success
   type: str
 reason:
@@ -107,16 +108,17 @@ reason:
   returned: success
   type: str
 host:
-  description: The host to which the keys go back.
+  description: The host on which the keys will be recovered.
   returned: success
   type: str
 requester:
-  description: Who made the request, by the certificate whose key signed it. Nobody vouches for the certificate.
+  description: >-
+    The requester, according to the certificate whose key signed the recovery request. The certificate is not validated.
   returned: success
   type: dict
   contains:
     subject:
-      description: Subject of the certificate; control characters are written as C(\u) and four digits.
+      description: Subject of the certificate. Control characters are escaped as C(\u) and four digits.
       type: str
       returned: success
       sample: CN=admin
@@ -147,26 +149,27 @@ results:
       type: bool
       returned: success
     groups:
-      description: The recovery groups whose shares were released. Empty when nothing is released of this key.
+      description: The recovery groups whose shares were released. Empty if no share of this key was released.
       type: list
       elements: str
       returned: success
     target:
       description: >-
-        The key reference to which the key goes by the request. Empty if the request names none; then it is a file.
-        Control characters are written as C(\u) and four digits. That a token is one is the host's word.
+        The key reference to which the key will be recovered. Empty if the request specifies none, in which case the
+        target is a file. Control characters are escaped as C(\u) and four digits. The host's claim that the target is a
+        token cannot be verified.
       type: str
-      returned: when the request says it
+      returned: when the recovery request contains it
     usages:
-      description: What the key is for, by the revisions whose shares were released.
+      description: The key's usages, according to the revisions whose shares were released.
       type: list
       elements: str
       returned: success
       sample: [key_transport]
     places:
       description: >-
-        Where the key was archived from, by the same revisions. Only the records say so. Control characters are
-        written as C(\u) and four digits.
+        The locations from which the key was archived, according to the same revisions. They are not otherwise verified.
+        Control characters are escaped as C(\u) and four digits.
       type: list
       elements: dict
       returned: success

@@ -9,21 +9,22 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: recovery_request
-short_description: Ask the recovery agents for archived keys
+short_description: Request the recovery of archived keys
 version_added: 1.0.0
 description:
-  - Runs on the owner's host. Makes a one-time key there, to which the agents encrypt their shares, and a request that
-    the requester signs. If keys go into a token, that token makes a second one.
-  - RV(request_id) commits to everything in the request, the one-time key included. Give it and the key owner to the
-    agents out of band, for example by telephone, by ticket or in a meeting. They compare both.
-  - A second run with the same options finds the open request and asks nothing new.
+  - Runs on the owner's host. Generates an ephemeral key there, to which the agents encrypt their shares, and creates a
+    recovery request that the requester signs. If keys are recovered to a token, that token generates a second ephemeral
+    key.
+  - RV(request_id) commits to the entire request, including the ephemeral key. Give it and the name of the key owner to
+    the agents out of band, for example by telephone, in a ticket or in person. They verify both.
+  - A second run with the same options returns the pending request instead of creating a new one.
 options:
   keys:
     description:
-      - The keys to ask for.
-      - Without it, the request covers every key that was ever archived for O(key_owner), from any host. That is the
-        owner's key history, which old mail and old files need. The agents approve once for all of it. Frozen keys are
-        left out, with a warning.
+      - The keys to request.
+      - If omitted, the request covers every key that was ever archived for O(key_owner), from any host. This key
+        history is needed to read old mail and files. One approval per agent covers all of it. Frozen keys are skipped
+        with a warning.
     type: list
     elements: dict
     suboptions:
@@ -33,13 +34,13 @@ options:
         required: true
       key:
         description:
-          - Where the key goes, an absolute path or a C(pkcs11:) URI. The agents see it, and
-            M(keyops.lifecycle.key_recovery) puts the key nowhere else.
-          - Without it the key goes into any file. All keys of one request that go into a token go into the same one.
-          - A URI without C(object) gives the key the label that it had.
+          - The destination of the key, an absolute path or a C(pkcs11:) URI. The agents see it, and
+            M(keyops.lifecycle.key_recovery) refuses any other destination.
+          - If omitted, the key can be recovered to any file. One request cannot name more than one token.
+          - If the URI has no C(object), the key gets its original label.
         type: str
       pin:
-        description: User PIN of the token that O(keys[].key) is on. A C(pin-source=file:) in the URI does the same.
+        description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
   key_owner:
     description: The person or service that the keys belong to, as archived.
@@ -47,18 +48,18 @@ options:
     required: true
   reason:
     description: >-
-      Why the keys are needed. The agents read it, so it is one line of at most 500 characters without control
+      Why the keys are needed. It is shown to the agents, and must be one line of at most 500 characters without control
       characters.
     type: str
     required: true
   expires_in:
-    description: How long the request is open, for example V(30min), V(24h) or V(7d). 90 days at most.
+    description: How long the request is valid, for example V(30min), V(24h) or V(7d). The maximum is 90 days.
     type: str
     default: 24h
   signing_key:
     description: >-
-      Key reference of the requester's signing key on this host: a file, or a key on a smart card or another token,
-      which then signs the request. It must not be the key of a recovery agent, nor on the token that the keys go to.
+      Key reference of the requester's signing key on this host, in a file or on a token such as a smart card. It signs
+      the request. It must not be a recovery agent's key, or be stored on the destination token.
   signing_certificate:
     description: The requester's certificate, as PEM text or as an absolute path on this host.
     type: str
@@ -78,7 +79,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Ask for a lost key
+- name: Request a lost key
   keyops.lifecycle.recovery_request:
     vault:
       path: /srv/keyops/vault.db
@@ -91,7 +92,7 @@ EXAMPLES = r"""
     signing_certificate: /etc/keyops/requester.pem
   register: request
 
-- name: Ask for every key that somebody ever had
+- name: Request an owner's entire key history
   keyops.lifecycle.recovery_request:
     vault:
       path: /srv/keyops/vault.db
@@ -101,7 +102,7 @@ EXAMPLES = r"""
     signing_certificate: /etc/keyops/requester.pem
   register: history
 
-- name: Tell the ID, which the agents compare
+- name: Show the ID that the agents must verify
   ansible.builtin.debug:
     var: request.request_id
 """
@@ -114,8 +115,8 @@ agent_files:
   elements: str
 former_agent_files:
   description:
-    - Those of RV(agent_files) that are for agents who have successors. Their old shares still open the keys, should the
-      successors fail.
+    - The paths in RV(agent_files) that are for agents who have a successor. Their old shares can still recover the keys
+      if the successors' shares fail.
   returned: with O(agent_files)
   type: list
   elements: str
@@ -124,11 +125,11 @@ id_file:
   returned: when the file was written
   type: str
 request_id:
-  description: The ID to give to the agents out of band. Empty in check mode when a request would be made.
+  description: The ID to give to the agents out of band. Empty in check mode if a request would be created.
   returned: success
   type: str
 expires:
-  description: When the request ends, UTC.
+  description: When the request expires (UTC).
   returned: success
   type: str
   sample: "2026-01-31T12:00:00Z"

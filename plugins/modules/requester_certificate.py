@@ -12,9 +12,9 @@ module: requester_certificate
 short_description: Certify the key that signs a host's recovery requests
 version_added: 1.0.0
 description:
-  - Makes a self-signed certificate of the key, valid for a year. It is renewed 60 days before it ends, and when the key
-    was replaced.
-  - An authority's certificate is kept. A warning says when it ends soon, and one for another key is an error.
+  - Creates a self-signed certificate for the key, valid for one year. It is renewed 60 days before it expires, and when
+    the key is replaced.
+  - A CA-issued certificate is kept. The module warns if it expires soon, and fails if it belongs to a different key.
   - The role P(keyops.lifecycle.recovery#role) uses this module.
 options:
   key:
@@ -29,7 +29,7 @@ options:
     type: path
     required: true
   name:
-    description: Common name of a new certificate. Agents are shown it.
+    description: Common name of a new certificate. It is shown to the agents.
     type: str
     required: true
 extends_documentation_fragment:
@@ -43,7 +43,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Have a valid requester's certificate
+- name: Ensure that the requester has a valid certificate
   keyops.lifecycle.requester_certificate:
     key: /var/lib/keyops/requester.key
     certificate: /var/lib/keyops/requester.pem
@@ -62,7 +62,7 @@ results:
       type: str
       returned: always
     changed:
-      description: Whether it was made, or would be.
+      description: Whether the certificate was created, or would be.
       type: bool
       returned: always
 error_class:

@@ -12,13 +12,13 @@ module: revoked_certificates
 short_description: Revoke certificates with a CA's key, and keep its CRL current
 version_added: 1.0.0
 description:
-  - Runs where the CA's key is, in a file or on a PKCS#11 token. Delegate the task to that host.
+  - Runs on the host that has the CA's key, in a file or on a PKCS#11 token. Delegate the task to that host.
   - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing
     them is up to you.
   - Without O(certificates) it refreshes the CRL if that is due.
 options:
   certificates:
-    description: The certificates to revoke, each a text in PEM. Those of other issuers are reported and skipped.
+    description: The certificates to revoke, in PEM format. Those of other issuers are reported and skipped.
     type: list
     elements: str
     default: []
@@ -81,7 +81,7 @@ serials:
   elements: str
 crl:
   description: Path of the CRL in PEM. C(crl.der) is in the same directory.
-  returned: on success, unless all certificates are of other issuers
+  returned: on success, unless all certificates are from other issuers
   type: str
 next_update:
   description: When the CRL expires. V(null) in check mode if there is none yet.

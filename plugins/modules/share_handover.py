@@ -9,17 +9,18 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_handover
-short_description: Hand an agent's shares to its successor
+short_description: Hand over a recovery agent's shares to their successor
 version_added: 1.0.0
 description:
-  - A recovery agent who leaves hands its shares of all archived keys to the agent who takes its place. The keys can
-    then be recovered with the successor, also those of hosts that no longer exist.
-  - Runs on the leaving agent's own machine, with C(connection=local); other connections are rejected. Each share is
-    opened, compared with the record of its key, and encrypted to the successor. Nothing is combined, so nobody learns a
-    key.
-  - The successor then runs M(keyops.lifecycle.share_takeover), and an administrator
-    M(keyops.lifecycle.handover_completion). A second run hands over only what is missing.
-  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
+  - A departing recovery agent hands over their shares of all archived keys to a successor. The successor can then take
+    part in recovering these keys, including those of hosts that no longer exist.
+  - Runs on the departing agent's own machine, with C(connection=local); other connections are rejected. Each share is
+    decrypted, verified against the key's archive record, and encrypted to the successor. Shares are not combined, so no
+    key is revealed.
+  - The successor then runs M(keyops.lifecycle.share_takeover), and an administrator runs
+    M(keyops.lifecycle.handover_completion). A second run hands over only the missing shares.
+  - If some keys cannot be processed, the results for the others are stored, and the task fails with
+    C(HandoverIncomplete) and returns RV(results).
 extends_documentation_fragment:
   - keyops.lifecycle.options.signing_key
   - keyops.lifecycle.options.step
@@ -35,7 +36,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Hand my shares to my successor
+- name: Hand over my shares to my successor
   keyops.lifecycle.share_handover:
     vault:
       path: /srv/keyops/vault.db
@@ -50,7 +51,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: One item for each revision of which something was handed over, or could not be.
+  description: One item per revision for which a share was handed over, or could not be.
   returned: success
   type: list
   elements: dict
@@ -60,7 +61,7 @@ results:
       type: str
       returned: success
     record:
-      description: Number of the revision of the key's record.
+      description: Revision of the key's archive record.
       type: int
       returned: success
     changed:
@@ -68,7 +69,7 @@ results:
       type: bool
       returned: success
     key_owner:
-      description: Whose key it is, as the record says.
+      description: The key owner, according to the archive record.
       type: str
       returned: success
     groups:
@@ -77,7 +78,7 @@ results:
       elements: str
       returned: success
     problems:
-      description: Why other shares were not.
+      description: Why other shares were not handed over.
       type: list
       elements: str
       returned: success
@@ -86,11 +87,12 @@ successor:
   returned: success
   type: str
 successor_id:
-  description: ID of the successor, the key ID of its encryption certificate. Compare it with what the successor says.
+  description: >-
+    The successor's agent ID, which is the key ID of their encryption certificate. Confirm it with the successor.
   returned: success
   type: str
 summary:
-  description: What was done, as a line for each of the first ten keys.
+  description: What was done, one line for each of the first ten keys.
   returned: success
   type: list
   elements: str

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_protection
-short_description: Put the post-quantum layer around shares that are in the vault without it
+short_description: Add the post-quantum layer to existing shares
 version_added: 1.0.0
 description:
-  - Shares of agents with a O(recovery_groups[].agents[].post_quantum_certificate) get their layer when a key is
-    archived. This module adds it to the shares of keys that were archived before. It needs no host and no agent.
-  - A run that was stopped goes on where it ended.
-  - The shares without the layer stay until the agents have decided to destroy them, with a decision of the purpose
-    V(protect) of M(keyops.lifecycle.decision_request).
-  - With a vault server it takes the credential of the duty C(migrator).
+  - The shares of agents with a O(recovery_groups[].agents[].post_quantum_certificate) get the layer when a key is
+    archived. This module adds it to the shares of keys that were archived earlier. No host or agent is involved.
+  - An interrupted run resumes where it stopped.
+  - The unprotected shares remain until the agents decide to destroy them. Request that decision with
+    M(keyops.lifecycle.decision_request) and the purpose V(protect).
+  - On a vault server, the module requires the duty C(migrator).
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
@@ -30,7 +30,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Protect what was archived before the agents had post-quantum keys
+- name: Protect keys that were archived before the agents had post-quantum keys
   keyops.lifecycle.share_protection:
     vault:
       path: /srv/keyops/vault.db
@@ -53,17 +53,17 @@ results:
       type: str
       returned: always
     added:
-      description: How many of its shares got the layer, or would.
+      description: Number of the agent's shares to which the layer was added, or would be.
       type: int
       returned: always
 key_count:
-  description: How many keys the vault has records of.
+  description: Number of keys with an archive record in the vault.
   returned: success
   type: int
 unprotected:
   description: >-
-    How many of them could be opened from this vault by whoever breaks RSA and ECDH, because m shares of a group are
-    there without the layer.
+    Number of keys that an attacker who breaks RSA and ECDH could decrypt from this vault, because it holds a quorum of
+    one group's shares without the layer.
   returned: success
   type: int
 error_class:

@@ -9,50 +9,54 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_repair
-short_description: Replace a recovery agent who is lost, or a whole group
+short_description: Replace a recovery agent whose keys are lost, or reshare to a new group
 version_added: 1.0.0
 description:
-  - When an agent's keys are lost, m other agents of its group give its successor a share of each key, the very
-    one that the lost agent had.
-  - Every agent runs this on its own machine, with C(connection=local); other connections are rejected. The agents
-    choose one of them as O(recipient). The others run it first, and release their shares to the recipient. Then the
-    recipient runs it, works the lost shares out, compares them with the records, and seals them to the successor.
-  - With O(new_group), they make new shares of each key for a group with other agents or another threshold. One of its
-    agents, O(prover), proves later that these shares are right. Until then the old ones stay in force.
-  - For that moment, the recipient's machine could open every one of these keys, and so could the prover's.
+  - If an agent's keys are lost, a quorum of the other agents in the group reconstructs that agent's share of each key
+    for a successor.
+  - Each agent runs the module on their own machine, with C(connection=local); other connections are rejected. The
+    agents choose one of them as O(recipient). The others run it first, to release their shares to the recipient. The
+    recipient then runs it to reconstruct the lost shares, verify them against the archive records, and encrypt them to
+    the successor.
+  - With O(new_group), the agents create new shares of each key for a group with different agents or a different
+    threshold. One member of that group, O(prover), later proves that the new shares are correct. Until then, the old
+    shares remain in effect.
+  - During this step, the recipient's machine holds enough shares to decrypt all of these keys. The same applies to the
+    prover's machine.
   - The successor, or each agent of the new group, then runs M(keyops.lifecycle.share_takeover), and an administrator
-    M(keyops.lifecycle.handover_completion).
-  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
+    runs M(keyops.lifecycle.handover_completion).
+  - If some keys cannot be processed, the results for the others are stored, and the task fails with
+    C(HandoverIncomplete) and returns RV(results).
 options:
   lost:
-    description: Name or agent ID of the lost agent in the recovery groups. Needs O(successor).
+    description: Name or agent ID of the agent whose keys are lost, as in the recovery groups. Requires O(successor).
     type: str
   recipient:
-    description: Name or agent ID of the agent who works out the lost shares, or makes the new ones.
+    description: Name or agent ID of the agent who reconstructs the lost shares, or creates the new ones.
     type: str
     required: true
   new_group:
     description:
-      - The recovery group as it is to be. It takes the place of the group with the same name.
-      - Needs O(prover). Not together with O(lost) and O(successor).
+      - The new definition of the recovery group. It replaces the group with the same name.
+      - Requires O(prover). Mutually exclusive with O(lost) and O(successor).
     type: dict
     suboptions:
       name:
-        description: Name of the group, in the records and from now on.
+        description: Name of the group in the archive records. The new group keeps it.
         type: str
         required: true
       threshold:
-        description: How many of the new agents must agree.
+        description: Number of new agents required for a quorum.
         type: int
         default: 2
       successors:
-        description: Ignored; it lets a group of the inventory be given as it is.
+        description: Ignored. Accepted so that a group from the inventory can be passed unchanged.
         type: dict
       recipient:
-        description: Ignored; it lets a group of the inventory be given as it is.
+        description: Ignored. Accepted so that a group from the inventory can be passed unchanged.
         type: str
       prover:
-        description: Ignored; it lets a group of the inventory be given as it is.
+        description: Ignored. Accepted so that a group from the inventory can be passed unchanged.
         type: str
       lost:
         description:
@@ -61,7 +65,7 @@ options:
         type: list
         elements: str
       agents:
-        description: All agents that the group is to have.
+        description: All agents of the new group.
         type: list
         elements: dict
         required: true
@@ -79,18 +83,18 @@ options:
             type: str
             required: true
           wrapping_certificate:
-            description: PEM text of the agent's wrapping certificate, which shares of keys from tokens need.
+            description: PEM text of the agent's wrapping certificate. Required for shares of keys from tokens.
             type: str
           post_quantum_certificate:
             description: >-
-              PEM text of the ML-KEM certificate of the agent. Its shares then get a post-quantum layer. This machine
-              needs cryptography 48 or later.
+              PEM text of the agent's ML-KEM certificate, which adds a post-quantum layer to their shares. Requires
+              cryptography 48 or later on this machine.
             type: str
   prover:
-    description: Name of the agent in O(new_group) who proves the new shares. It cannot be the recipient.
+    description: Name of the agent in O(new_group) who proves the new shares. The prover cannot be the recipient.
     type: str
   minimum_threshold:
-    description: A smaller threshold of O(new_group) is rejected.
+    description: The lowest threshold that is accepted for O(new_group).
     type: int
     default: 2
 extends_documentation_fragment:
@@ -109,7 +113,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Help to replace Anna by Berta
+- name: Contribute my shares to replace Anna with Berta
   keyops.lifecycle.share_repair:
     vault:
       path: /srv/keyops/vault.db
@@ -120,7 +124,7 @@ EXAMPLES = r"""
     encryption_key: /home/carl/keyops/encryption.key
     signing_key: /home/carl/keyops/signing.key
 
-- name: Help to give the group other agents, of whom two must agree
+- name: Contribute my shares to reshare to new agents with a threshold of two
   keyops.lifecycle.share_repair:
     vault:
       path: /srv/keyops/vault.db
@@ -147,7 +151,7 @@ results:
       type: str
       returned: success
     record:
-      description: Number of the revision of the key's record.
+      description: Revision of the key's archive record.
       type: int
       returned: success
     group:
@@ -155,15 +159,15 @@ results:
       type: str
       returned: success
     changed:
-      description: Whether a share was released or worked out, or would be.
+      description: Whether a share was released or reconstructed, or would be.
       type: bool
       returned: success
     problem:
-      description: Why not; null when it was.
+      description: Why the share was not released or reconstructed, or V(null).
       type: str
       returned: success
     key_owner:
-      description: Whose key it is, as the record says.
+      description: The key owner, according to the archive record.
       type: str
       returned: success
 successor:
@@ -172,12 +176,12 @@ successor:
   type: str
 successor_id:
   description: >-
-    ID of the successor; compare it with what the successor says. Of a new group, the ID of its name, threshold and
-    agents; compare it with what the other agents see.
+    The successor's agent ID; confirm it with the successor. For a new group, an ID derived from its name, threshold and
+    agents; confirm it with the other agents.
   returned: success
   type: str
 groups:
-  description: The groups that change, as records have them now.
+  description: The affected groups, as the archive records currently define them.
   returned: success
   type: list
   elements: dict
@@ -187,7 +191,7 @@ groups:
       type: str
       returned: success
     threshold:
-      description: How many of its agents must agree.
+      description: Number of agents required for a quorum.
       type: int
       returned: success
     agents:
@@ -196,12 +200,12 @@ groups:
       elements: str
       returned: success
 recipient_ids:
-  description: IDs of the recipient. Compare them with what the recipient says.
+  description: IDs of the recipient. Confirm them with the recipient.
   returned: success
   type: list
   elements: str
 summary:
-  description: What was done, as a line for each of the first ten keys.
+  description: What was done, one line for each of the first ten keys.
   returned: success
   type: list
   elements: str

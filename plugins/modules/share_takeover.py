@@ -9,22 +9,23 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_takeover
-short_description: Take over the shares of a leaving agent
+short_description: Take over the shares of a departing recovery agent
 version_added: 1.0.0
 description:
-  - The successor of a recovery agent opens the shares that M(keyops.lifecycle.share_handover) has handed over, compares
-    each with the digest that the key's record has published, and signs for those that agree.
-  - With O(group), an agent of a group that M(keyops.lifecycle.share_repair) has given new shares does the same, and
-    releases its share to the agent who proves them. That one runs this last, opens shares of a quorum, and signs when
-    all new shares fit each other and the old ones.
+  - The successor of a recovery agent decrypts the shares from M(keyops.lifecycle.share_handover), verifies each against
+    the digest in the key's archive record, and signs for those that match.
+  - With O(group), an agent who received new shares from M(keyops.lifecycle.share_repair) does the same, and releases
+    their share to the prover. The prover runs the module last, decrypts a quorum of shares, and signs if all new shares
+    are consistent with each other and with the old ones.
   - Runs on the successor's own machine, with C(connection=local); other connections are rejected.
-  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
+  - If some keys cannot be processed, the results for the others are stored, and the task fails with
+    C(HandoverIncomplete) and returns RV(results).
 options:
   predecessor:
-    description: Name or agent ID of the leaving agent in the recovery groups. Either this or O(group) is needed.
+    description: Name or agent ID of the departing agent in the recovery groups. Either this or O(group) is required.
     type: str
   group:
-    description: Name of the recovery group that has got new shares.
+    description: Name of the recovery group that received new shares.
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.signing_key
@@ -62,7 +63,7 @@ results:
       type: str
       returned: success
     record:
-      description: Number of the revision of the key's record.
+      description: Revision of the key's archive record.
       type: int
       returned: success
     changed:
@@ -82,12 +83,13 @@ agent_id:
   returned: success
   type: str
 awaited:
-  description: Names of the other agents of the new group who have not taken over their shares yet; its prover is last.
+  description: >-
+    Names of the other agents of the new group who have not taken over their shares yet. The prover is listed last.
   returned: when O(group) is given
   type: list
   elements: str
 summary:
-  description: What was done, as a line for each of the first ten keys.
+  description: What was done, one line for each of the first ten keys.
   returned: success
   type: list
   elements: str

@@ -9,32 +9,31 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: signed_certificates
-short_description: Sign certificate requests with an authority's key
+short_description: Sign CSRs with a CA's key
 version_added: 1.0.0
 description:
-  - Runs where the authority's key is, in a file or on a PKCS#11 token. Delegate the task to that host.
-  - A certificate says what its request says. Its serial number is random. The authority's own limits hold, which are
-    its end, path length, name constraints and extended key usages. If a request exceeds them, it is rejected, and none
-    is signed.
+  - Runs on the host that has the CA's key, in a file or on a PKCS#11 token. Delegate the task to that host.
+  - Each certificate takes its content from the CSR and gets a random serial number. The CA's own expiry, path length,
+    name constraints and extended key usages are enforced. A CSR that violates them is refused; see O(on_refusal).
   - The certificates are recorded in O(records), and the CRL there is refreshed if that is due. If the default directory
     is read-only, they are issued with a warning instead. A key that was revoked as compromised is refused.
-  - Each run signs all requests again. M(keyops.lifecycle.key_certificate) reports which keys need a certificate, and
-    puts it beside its key.
+  - Each run signs all CSRs again. M(keyops.lifecycle.key_certificate) reports which keys need a certificate, and
+    installs the certificates.
   - The role P(keyops.lifecycle.certify#role) uses this module for an C(issuer) with C(authority).
 options:
   requests:
-    description: The requests, each a text in PEM.
+    description: The CSRs, in PEM format.
     type: list
     elements: str
     required: true
   days:
-    description: Days for which the certificates are valid, but not longer than the authority's own.
+    description: Validity period of the certificates in days. It is limited by the expiry of the CA certificate.
     type: int
     default: 365
   extensions:
     description:
-      - Further extensions that the requests may ask for, as dotted OIDs. They are copied as they are.
-      - The names, the usages and C(tls_feature) of a request need not be named here.
+      - Additional extensions that the CSRs may request, as dotted OIDs. They are copied unchanged.
+      - Subject alternative names, key usages and C(tls_feature) do not need to be listed.
     type: list
     elements: str
     default: []
@@ -45,7 +44,7 @@ options:
     description: URL where you publish the CA's certificate, for the authority information access extension.
     type: str
   ocsp_url:
-    description: URL of an OCSP responder of yours, for the authority information access extension.
+    description: URL of your OCSP responder, for the authority information access extension.
     type: str
   on_refusal:
     description:
@@ -74,7 +73,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Request a certificate
+- name: Create a CSR
   keyops.lifecycle.csr:
     keys:
       - key: /etc/keyops/web.key
@@ -84,7 +83,7 @@ EXAMPLES = r"""
         extended_key_usage: [serverAuth]
   register: asked
 
-- name: Have the authority on another host sign it
+- name: Sign it with the CA on another host
   keyops.lifecycle.signed_certificates:
     key: /srv/ca/ca.key
     certificate: /srv/ca/ca.pem
@@ -102,12 +101,12 @@ results:
   contains:
     issued:
       description: >-
-        The certificate in PEM, and behind it the authorities' below the root. V(null) in check mode, in which requests
-        are checked and nothing is signed.
+        The certificate in PEM format, followed by the intermediate CA certificates. V(null) in check mode, which
+        validates the CSRs but signs nothing.
       type: str
       returned: always
     issued_by:
-      description: The authority's certificate in PEM.
+      description: The CA certificate in PEM format.
       type: str
       returned: always
     error:

@@ -9,18 +9,18 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_certificates
-short_description: Have certificate requests signed by the PKI engine of a vault server
+short_description: Sign CSRs with the PKI secrets engine of a vault server
 version_added: 1.0.0
 description:
-  - Runs on the controller only, which passes the requests to the server. No host gets a credential of the server.
-  - The engine's role decides what it certifies. It must give each key no more than its usage allows, so a usage needs a
-    role of its own, with C(key_usage) and the extended key usages set.
-  - Each run has new certificates issued. M(keyops.lifecycle.key_certificate) reports which keys need one, checks it,
-    and puts it beside its key.
+  - Runs on the controller only, which submits the CSRs to the server. Hosts never receive the server's credentials.
+  - The engine's role determines the content of the certificates. It must not grant a key more than its usage allows, so
+    each usage needs its own role, with C(key_usage) and the extended key usages set.
+  - Each run issues new certificates. M(keyops.lifecycle.key_certificate) reports which keys need a certificate, and
+    validates and installs the certificates.
   - The role P(keyops.lifecycle.certify#role) uses this module for an C(issuer) with C(pki).
 options:
   mount:
-    description: Path of the PKI secrets engine. O(vault.mount) is that of the archive, and is not used here.
+    description: Path of the PKI secrets engine. O(vault.mount) refers to the archive and is not used here.
     type: str
     default: pki
   role:
@@ -28,12 +28,12 @@ options:
     type: str
     required: true
   requests:
-    description: The requests, each a text in PEM.
+    description: The CSRs, in PEM format.
     type: list
     elements: str
     required: true
   days:
-    description: Days for which the certificates are valid. The engine's role has the default and the limit.
+    description: Validity period of the certificates in days. The engine's role sets the default and the maximum.
     type: int
 extends_documentation_fragment:
   - keyops.lifecycle.vault
@@ -41,7 +41,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 attributes:
   idempotent:
-    description: Each run has new certificates issued.
+    description: Each run issues new certificates.
     support: none
 seealso:
   - module: keyops.lifecycle.csr
@@ -52,7 +52,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Request a certificate
+- name: Create a CSR
   keyops.lifecycle.csr:
     keys:
       - key: /etc/keyops/web.key
@@ -62,7 +62,7 @@ EXAMPLES = r"""
         extended_key_usage: [serverAuth]
   register: asked
 
-- name: Have the vault server sign it
+- name: Sign it on the vault server
   keyops.lifecycle.vault_certificates:
     vault:
       backend: openbao
@@ -82,12 +82,12 @@ results:
   contains:
     issued:
       description: >-
-        The certificate in PEM, and behind it the authorities' below the root. V(null) in check mode, in which the
-        server is not asked.
+        The certificate in PEM format, followed by the intermediate CA certificates. V(null) in check mode, in which the
+        server is not contacted.
       type: str
       returned: always
     issued_by:
-      description: The authority's certificate in PEM. V(null) in check mode.
+      description: The CA certificate in PEM format. V(null) in check mode.
       type: str
       returned: always
     error:

@@ -9,24 +9,25 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_merge
-short_description: Take over what agents have signed in a copy of the vault
+short_description: Merge agents' signed statements from a copy of the vault
 version_added: 1.0.0
 description:
-  - Agents whose machines do not reach the vault work with a copy of its file. This module adds to the vault what they
-    have signed there, such as handovers, approvals and proofs. The vault may have been in use meanwhile.
+  - Agents whose machines cannot reach the vault work with a copy of its file. This module adds the statements that they
+    signed there, such as handovers, approvals and proofs, to the vault. The vault can remain in use in the meantime.
   - The copy may also be a deposit from which an escrow agency has released keys.
-  - After a backup was restored, a newer copy brings back holds and destruction marks.
-  - The events that only the copy has are kept beside the vault's own log, as they are, and one event says so.
-  - It takes only statements that an agent has signed whom a record or O(recovery_groups) names, so the way of the copy
-    need not be trusted. Nothing in the vault is changed.
+  - After a restore from backup, merging a newer copy restores holds and destruction marks.
+  - Events that exist only in the copy are stored unchanged, separately from the vault's own log. One new event records
+    the merge.
+  - A statement is accepted only if it is signed by an agent who is named in an archive record or in O(recovery_groups),
+    so the copy can travel over an untrusted channel. Existing objects in the vault are not changed.
 options:
   copy:
     description: Absolute path of the copy on the controller, a SQLite vault. Required without O(accept_rollback).
     type: path
   accept_rollback:
     description:
-      - Why the vault was restored from a backup. The reason is logged, and the controller stops expecting the events
-        that were lost, so keys can be destroyed again. Merge a newer copy, or place lost holds again, first.
+      - Why the vault was restored from a backup. The reason is logged, and the controller stops expecting the lost
+        events, so keys can be destroyed again. Before you use it, merge a newer copy or place the lost holds again.
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups
@@ -40,7 +41,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Take over what anna and berta have signed
+- name: Merge what Anna and Berta have signed
   keyops.lifecycle.vault_merge:
     vault:
       path: /srv/keyops/vault.db
@@ -50,7 +51,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: One item for each agent who has signed something that the vault did not have.
+  description: One item per agent whose statements were missing from the vault.
   returned: success
   type: list
   elements: dict
@@ -64,16 +65,17 @@ results:
       type: str
       returned: success
     statements:
-      description: How many statements were added.
+      description: Number of statements added.
       type: int
       returned: success
 rejected:
-  description: Paths in the copy of what was not merged because it does not verify. The playbook fails if there are any.
+  description: >-
+    Paths of the objects in the copy that failed verification and were not merged. The playbook fails if there are any.
   returned: success
   type: list
   elements: str
 summary:
-  description: A few lines for people, by key. The wording may change.
+  description: A human-readable summary by key. The wording may change.
   returned: success
   type: list
   elements: str

@@ -9,29 +9,30 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_migration
-short_description: Move a vault with everything in it to another one
+short_description: Migrate the entire content of a vault to another vault
 version_added: 1.0.0
 description:
   - Runs on the controller only. Copies every object of O(source) to O(destination), compares all of them, and continues
     the event log there.
-  - Nothing is overwritten. An object that both have is compared. If it differs, or the destination has an object that
-    the source lacks, the task fails before it writes, and names the object.
-  - You can run it again at any time, even after it was killed; it goes on where it ended.
-  - At the end, both logs get the same event C(migrate), which says where the vault continues. Before you start, stop
-    all plays, timers and agents that use the source. Anything that they write during the copy is copied, too. But if
+  - Nothing is overwritten. Objects that exist in both vaults are compared. If one differs, or the destination has an
+    object that the source lacks, the task names the object and fails before writing anything.
+  - You can run the task again at any time. An interrupted migration resumes where it stopped.
+  - Finally, the same C(migrate) event, which names the destination, is appended to both logs. Before you start, stop
+    all plays, timers and agents that use the source. Anything that they write during the copy is also copied, but if
     they write after that event, the task fails with C(VaultStillUsed).
-  - From then on O(source) takes no new keys and no new requests; what it has can be read and recovered.
-  - The names of destroyed objects are taken and destroyed in the destination.
-  - The credential for O(source) must be able to read and list everything and to create events. The one for
-    O(destination) must be able to create, read and list everything, and to destroy where the source has names of
-    destroyed objects.
+  - After the migration, O(source) accepts no new keys or recovery requests. Its content can still be read and
+    recovered.
+  - Destroyed objects are also marked as destroyed in the destination, so their names cannot be reused.
+  - The credential for O(source) must be able to read and list all objects and to create events. The credential for
+    O(destination) must be able to create, read and list all objects, and to destroy objects if the source has destroyed
+    ones.
 options: {}
 extends_documentation_fragment:
   - keyops.lifecycle.vault.migration
   - keyops.lifecycle.attributes
 attributes:
   diff_mode:
-    description: RV(results) counts what was or would be copied. There is no other difference.
+    description: RV(results) counts what was or would be copied. No other diff is returned.
     support: none
 seealso:
   - module: keyops.lifecycle.lifecycle_log_info
@@ -40,7 +41,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Move the vault from the controller's file to the cluster
+- name: Migrate the vault from a file on the controller to a cluster
   keyops.lifecycle.vault_migration:
     source:
       path: /srv/keyops/vault.db
@@ -62,20 +63,20 @@ results:
   elements: dict
   contains:
     prefix:
-      description: What the names of these objects begin with.
+      description: The common prefix of the names of these objects.
       type: str
       returned: success
       sample: records/
     objects:
-      description: How many names the source has, those of destroyed objects among them.
+      description: Number of objects in the source, including destroyed ones.
       type: int
       returned: success
     copied:
-      description: How many this run copied, or would copy in check mode.
+      description: Number of objects that this run copied, or would copy in check mode.
       type: int
       returned: success
     destroyed:
-      description: How many of the names are those of destroyed objects.
+      description: Number of destroyed objects.
       type: int
       returned: success
 id_file:
@@ -84,7 +85,7 @@ id_file:
   type: str
 head:
   description: >-
-    The last event of both logs, in check mode of the source's. Keep it elsewhere, and give it to the option
+    The last event of both logs or, in check mode, of the source's log. Store it outside the vault, and pass it to
     O(keyops.lifecycle.lifecycle_log_info#module:expected_heads) of M(keyops.lifecycle.lifecycle_log_info).
   returned: success
   type: dict

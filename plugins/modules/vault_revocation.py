@@ -8,19 +8,19 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_revocation
-short_description: Revoke certificates at the PKI engine of a vault server
+short_description: Revoke certificates with the PKI secrets engine of a vault server
 version_added: 1.0.0
 description:
-  - Runs on the controller only, and needs no private key of the certificates.
-  - Certificates that this engine did not issue are reported and left alone, whatever their serial numbers.
+  - Runs on the controller only, and does not need the certificates' private keys.
+  - Certificates that this engine did not issue are reported and skipped, even if a serial number matches.
   - The engine records no revocation reason.
 options:
   mount:
-    description: Path of the PKI secrets engine. O(vault.mount) is that of the archive, and is not used here.
+    description: Path of the PKI secrets engine. O(vault.mount) refers to the archive and is not used here.
     type: str
     default: pki
   certificates:
-    description: The certificates, each a text in PEM.
+    description: The certificates to revoke, in PEM format.
     type: list
     elements: str
     required: true

@@ -14,11 +14,11 @@ version_added: 1.0.0
 description:
   - Runs on the controller only. Reads each setting, compares the given fields with what the server has, and writes
     those settings that differ.
-  - It takes the credential of an administrator of the server in O(vault), which must have O(vault.backend=openbao).
-  - The role P(keyops.lifecycle.vault#role) uses it to make the mount, the policies and the logins.
+  - Requires O(vault.backend=openbao) and the credential of a server administrator in O(vault).
+  - The role P(keyops.lifecycle.vault#role) uses this module to create the mount, the policies and the logins.
 options:
   settings:
-    description: The settings, in the order in which they are made.
+    description: The settings, in the order in which they are applied.
     type: list
     elements: dict
     required: true
@@ -29,17 +29,17 @@ options:
           - It must be below C(sys/policies/acl/), C(sys/mounts/), C(sys/auth/), C(sys/audit/) or C(auth/), or be
             C(config) below O(vault.mount), which must not be below C(sys), C(auth), C(identity) or C(cubbyhole).
             Objects of the archive cannot be reached.
-          - Paths that make, show or end tokens and credentials are rejected. These are C(auth/token/) except
-            C(auth/token/roles/), and every path below C(auth/) whose last or last but one part is C(login) or
+          - Paths that create, reveal or revoke tokens and credentials are rejected. These are C(auth/token/) except
+            C(auth/token/roles/), and every path below C(auth/) whose last or second-to-last component is C(login) or
             C(role-id), or begins with C(lookup), C(renew), C(revoke), C(create), C(secret-id) or C(accessor).
         type: str
         required: true
       data:
         description:
-          - The fields and their values. Other fields stay as they are.
-          - Existing mounts, methods and devices cannot be changed below C(sys/mounts/), C(sys/auth/) and C(sys/audit/);
-            if it differs, the task fails.
-          - Needed for O(settings[].state=present).
+          - The fields and their values. Other fields are not changed.
+          - Existing mounts, auth methods and audit devices below C(sys/mounts/), C(sys/auth/) and C(sys/audit/) cannot
+            be changed. The task fails if one differs.
+          - Required if O(settings[].state=present).
         type: dict
       secret:
         description:
@@ -51,33 +51,33 @@ options:
         default: []
       state:
         description:
-          - With V(absent) the setting is removed. Only policies and the roles of an auth method can be removed, so that
-            no mistake loses an archive, a login method or an audit device.
+          - V(absent) removes the setting. Only policies and the roles of an auth method can be removed, so that a
+            mistake cannot delete an archive, an auth method or an audit device.
         type: str
         choices: [present, absent]
         default: present
       any_will_do:
         description:
-          - For a path below C(sys/audit/). Any audit device of the server will do, whatever its name and options.
+          - For a path below C(sys/audit/), accept any existing audit device, regardless of its name and options.
         type: bool
         default: false
       at_least:
         description:
-          - For a path that ends with C(/tune). The values are durations. The server may have the same or longer ones.
+          - For a path that ends with C(/tune), treat the values as minimum durations, and accept longer ones.
         type: bool
         default: false
   secret_id_of:
     description:
-      - An AppRole, such as V(auth/approle/role/keyops-archiver), whose secret IDs are checked for how long they are
-        valid. The server silently cuts that to the longest lease of the auth method.
-      - After the settings, one is made and revoked at once, and nobody gets it. The task fails if it is valid for a
-        shorter time than the AppRole says. Check mode makes none.
+      - An AppRole, such as V(auth/approle/role/keyops-archiver), whose effective secret ID lifetime is checked. The
+        server silently limits that lifetime to the maximum lease TTL of the auth method.
+      - After the settings are applied, a secret ID is created and immediately revoked, without being returned. The task
+        fails if its lifetime is shorter than the AppRole specifies. No secret ID is created in check mode.
     type: str
   readme:
     description:
-      - Also writes the pages on opening a key without this software into the secret C(README) of the engine at
-        O(vault.mount), one field for each page, after the settings. Pages of a newer release stay.
-      - A credential that may not do that gets a warning.
+      - After the settings are applied, also write the instructions for decrypting a key without this software to the
+        secret C(README) of the engine at O(vault.mount), one field per page. Pages from a newer release are kept.
+      - If the credential lacks permission for this, the module warns.
     type: bool
     default: false
 extends_documentation_fragment:
@@ -88,7 +88,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Let the mail team's archiver log in from two machines only
+- name: Restrict the archiver's login to two machines
   keyops.lifecycle.vault_settings:
     vault:
       backend: openbao
@@ -118,7 +118,7 @@ results:
       type: bool
       returned: success
     existed:
-      description: Whether the server had it before.
+      description: Whether the setting already existed on the server.
       type: bool
       returned: success
     fields:
@@ -127,7 +127,9 @@ results:
       elements: str
       returned: success
 secret_id_seconds:
-  description: How long a secret ID of O(secret_id_of) is good, V(0) for ever; null without it, and in check mode.
+  description: >-
+    Lifetime of a secret ID of O(secret_id_of) in seconds, or V(0) if unlimited. V(null) without that option, and in
+    check mode.
   returned: success
   type: int
 error_class:

@@ -8,26 +8,27 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: archivable
-short_description: Whether a key can be archived
+short_description: Test whether a key can be archived
 version_added: 1.0.0
 description:
-  - Is true for keys that decrypt or agree on keys, and false for keys that sign, of unknown usage, of several usages,
-    or of an algorithm that cannot have the usage.
-  - It judges what it is given. M(keyops.lifecycle.key_archive) looks at all the evidence, and may refuse the key.
+  - True for key transport and key agreement keys. False for signing keys, and for keys whose usage is unknown,
+    ambiguous or not supported by their algorithm.
+  - The test evaluates only its input. M(keyops.lifecycle.key_archive) considers all usage evidence, and may still
+    refuse the key.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:
     description:
-      - A usage, or a dictionary with C(usage) and perhaps C(algorithm), such as an item of C(keyops_keys) or of the
+      - A usage, or a dictionary with C(usage) and optionally C(algorithm), such as an item of C(keyops_keys) or of the
         results of M(keyops.lifecycle.private_key).
-      - In an item of the results of M(keyops.lifecycle.private_key_info), its C(archivable) decides, for which the
-        host's evidence was looked at.
+      - For an item of the results of M(keyops.lifecycle.private_key_info), its value C(archivable) is used, which
+        reflects the evidence on the host.
     type: raw
     required: true
 """
 
 EXAMPLES = r"""
-- name: Say which keys will have no archive
+- name: List the keys that will not be archived
   ansible.builtin.debug:
     msg: "{{ keyops_keys | reject('keyops.lifecycle.archivable') | map(attribute='key') }}"
 """
@@ -56,7 +57,7 @@ def archivable(value: object) -> bool:
     if isinstance(value, str):
         value = {"usage": value}
     if not isinstance(value, Mapping) or not {"usage", "archivable"} & set(value):
-        raise AnsibleFilterError("archivable: a usage was expected, or a dictionary with usage (and algorithm)")
+        raise AnsibleFilterError("archivable: expected a usage, or a dictionary with usage and optionally algorithm")
     if isinstance(value.get("archivable"), bool):
         return bool(value["archivable"])
     usage, algorithm = value.get("usage"), value.get("algorithm")
