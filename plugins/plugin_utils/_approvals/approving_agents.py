@@ -37,10 +37,10 @@ def list_event_keys(opened: Sequence[dict], known: VaultContents) -> list[tuple[
             approved.
     """
     for claim in opened:
-        canonical.check_fields(claim, _OPENED, "a key that was opened")
+        canonical.check_fields(claim, _OPENED, "a recovered key")
     key_ids = [claim["key_id"] for claim in opened]
     if len(set(key_ids)) != len(key_ids):
-        raise FormatError("the host names a key twice")
+        raise FormatError("the host reported a key twice")
     require_among(key_ids, known.keys)
     return [(claim["key_id"], _describe(claim, known)) for claim in opened]
 
@@ -48,7 +48,7 @@ def list_event_keys(opened: Sequence[dict], known: VaultContents) -> list[tuple[
 def require_among(named: Iterable[Any], key_ids: Collection[str]) -> None:
     """Raise FormatError unless all that the host names was asked for."""
     if not all(isinstance(key_id, str) and key_id in key_ids for key_id in named):
-        raise FormatError("the host names a key that was not asked for")
+        raise FormatError("the host reported a key that was not requested")
 
 
 def _describe(claim: Mapping[str, Any], known: VaultContents) -> str:
@@ -59,10 +59,10 @@ def _describe(claim: Mapping[str, Any], known: VaultContents) -> str:
             continue
         quorum = list(dict.fromkeys(agent_ids))
         if len(quorum) < group.threshold or not all(agent_id in known.keys[key_id]["approvals"] for agent_id in quorum):
-            raise FormatError(f"key {key_id[:16]}...: the host names agents who have not approved")
+            raise FormatError(f"key {key_id[:16]}...: the host reported agents who have not approved")
         agents = ", ".join(f"{names[agent_id]} ({agent_id[:16]})" for agent_id in quorum)
         return f"group {group.name}: {agents}"
-    raise FormatError(f"key {key_id[:16]}...: the vault has no record with the agents that the host names")
+    raise FormatError(f"key {key_id[:16]}...: the vault has no record with the agents that the host reported")
 
 
 def _list_groups(claim: Mapping[str, Any], known: VaultContents) -> list[RecordedGroup]:

@@ -73,7 +73,7 @@ class About:
         for target in page:
             if target.key_owner not in {revision.key_owner for revision in present[target.key_id]}:
                 raise RecordMismatch(
-                    f"key {target.key_id} is not archived for {target.key_owner!r}, as the decision says"
+                    f"key {target.key_id} is not archived for {target.key_owner!r}, although the decision says so"
                 )
         if purpose in SHARE_PURPOSES:
             self._former.update(_count_former(page, sound, present))
@@ -132,7 +132,9 @@ def _count_former(page: Iterable[Target], sound: Sound, present: Sound) -> Count
     for target in page:
         names, named = _name_shares(sound[target.key_id]), set(target.sealed_keys)
         if not named <= names.keys():
-            raise RecordMismatch(f"key {target.key_id} has no such shares as the decision names: have a new one made")
+            raise RecordMismatch(
+                f"key {target.key_id} does not have the shares that the decision lists; ask for a new decision"
+            )
         former.update({names[digest] for digest in named - _name_shares(present[target.key_id]).keys()})
     return former
 
@@ -159,7 +161,9 @@ def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]],
     layered = {path.rsplit("/", 1)[1]: canonical.encode(content) for path, content in task.vault.read(shares).items()}
     missing = {key_id for path, key_id in shares.items() if path.rsplit("/", 1)[1] not in layered}
     if purpose == "protect" and missing - destroyed_archives.find(task.vault, missing):
-        raise ObjectNotFound("the vault lacks a share whose post-quantum layer this agent was to open: run the audit")
+        raise ObjectNotFound(
+            "a share whose post-quantum layer this agent must decrypt is missing from the vault; run the audit"
+        )
     if layered:
         task.call("check", {"shares": layered})
 

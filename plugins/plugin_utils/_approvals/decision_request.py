@@ -38,8 +38,9 @@ def run(task: ControllerTask) -> dict:
     targets = _make_targets(task.vault, key_ids, purpose)
     if not any(target.sealed_keys for target in targets):
         raise OptionError(
-            "purpose: no share of these keys can go yet; run the playbook protect first, which adds the missing layers "
-            "(docs/reference/agents.md says what stays)"
+            "purpose: no share of these keys can be destroyed yet; run the playbook protect first, which adds the "
+            "missing layers "
+            "(docs/reference/agents.md explains which shares are kept)"
         )
     try:
         certificate = read_certificate(params["signing_certificate"], "signing_certificate", times.now())
@@ -74,7 +75,7 @@ def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Ta
         named = shares.find(sound, present) if shares else {}
         for key_id, revisions in present.items():
             if not revisions:
-                raise ObjectNotFound(f"keys: the vault has no sound record of key {key_id}")
+                raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}")
             going = named[key_id] if shares else tuple(sorted({revision.sealed_key for revision in revisions}))
             targets.append(Target(key_id, revisions[-1].key_owner, going, len(holds[key_id])))
     return targets
@@ -94,8 +95,8 @@ def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
     chosen = [key_id for key_id in key_ids if key_id not in reasons]
     left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]
     if left_out and (named or not chosen):
-        text = f"keys: the decision cannot be about {len(left_out)} of them: {', '.join(left_out[:5])}"
-        raise OptionError(f"{text}. Leave them out, or lift their holds first")
+        text = f"keys: the decision cannot include {len(left_out)} of these keys: {', '.join(left_out[:5])}"
+        raise OptionError(f"{text}. Leave them out, or release their holds first")
     return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"] if left_out else []
 
 
@@ -104,7 +105,7 @@ def _find_reasons_against(task: ControllerTask, key_ids: Sequence[str]) -> dict[
     held = decisions.find_held(task.vault, key_ids)
     if task.params["purpose"] == "lift_hold":
         return {key_id: "there is no hold on it" for key_id in key_ids if key_id not in held}
-    gone = dict.fromkeys(sorted(destroyed_archives.find(task.vault, key_ids)), "destroyed already")
+    gone = dict.fromkeys(sorted(destroyed_archives.find(task.vault, key_ids)), "already destroyed")
     if task.params["purpose"] == "protect":  # the archive stays, so it may be held
         return gone
     return {**{key_id: f"held: {'; '.join(reasons)}" for key_id, reasons in held.items()}, **gone}
@@ -125,5 +126,5 @@ def _list_open(vault: Vault) -> list[str]:
         lying_open.update(coverage.find_open(sound))
         more.update(key_id for key_id, going in shares.find(sound, present).items() if going)
     if not lying_open:
-        raise ObjectNotFound("purpose: every key is protected already")
+        raise ObjectNotFound("purpose: every key is already protected")
     return sorted(lying_open | more)

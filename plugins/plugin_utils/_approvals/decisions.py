@@ -67,7 +67,7 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
     for digest in decision.pages:
         objects = vault.read([paths.decision(digest)])
         if not objects:
-            raise ObjectNotFound(f"the vault lacks the page {digest} of the decision: make a new one")
+            raise ObjectNotFound(f"page {digest} of the decision is missing from the vault; create a new decision")
         yield decision_statement.read_page(objects[paths.decision(digest)], digest)
 
 

@@ -111,6 +111,6 @@ def _create_lift(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envel
         if vault.create({paths.lift(key_id, freeze_id, agent_id, number): envelope}):
             return
     raise ApprovalMismatch(
-        f"there are {freezes.MOST_LIFTS} objects in the place of this agent's lift already, none of them good: find "
-        "out who wrote them"
+        f"the vault already has {freezes.MOST_LIFTS} unfreeze approvals under this agent's name, none of them valid; "
+        "find out who wrote them"
     )

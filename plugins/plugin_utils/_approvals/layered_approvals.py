@@ -38,7 +38,10 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[dict[str, str] | None, li
     try:
         key = post_quantum_keys.make("ml-kem-1024")
     except MissingLibrary as error:
-        return None, [f"the agents will release their shares without the layer that these have in the vault: {error}"]
+        return None, [
+            "the agents will release their shares without the post-quantum layer that protects them in the vault: "
+            f"{error}"
+        ]
     halves = {"private": post_quantum_keys.dump(key), "public": post_quantum_keys.encode_public_key(key)}
     return {name: canonical.encode(half) for name, half in halves.items()}, []
 

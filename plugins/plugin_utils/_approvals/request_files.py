@@ -75,7 +75,9 @@ def read_folder(vault: Vault, request_id: str, folder: str) -> tuple[dict[str, _
     try:
         names = sorted(name for name in os.listdir(folder) if name.endswith(carried.APPROVAL))
     except OSError as error:
-        raise OptionError(f"agent_files: {folder}: {error.strerror}; give the folder with the agents' files") from error
+        raise OptionError(
+            f"agent_files: {folder}: {error.strerror}; specify the directory that contains the approval files"
+        ) from error
     files, problems = {}, []
     for name in names:
         try:
@@ -104,11 +106,11 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
     try:
         approvals = _read_approvals(objects, request_id)
         if not approvals and os.path.basename(path).startswith(f"{request_id[:8]}-"):
-            raise FormatError(f"it has no approval of the request {request_id}")
+            raise FormatError(f"it contains no approval of request {request_id}")
         walked = records.walk(vault, {key_id for key_id, dummy in approvals})
         for key_id, agent_id in approvals:
             if agent_id not in freezes.agents_of(each for each in walked[key_id] if isinstance(each, Record)):
-                raise FormatError(f"no record of key {key_id[:16]}... has the agent {agent_id[:16]}...")
+                raise FormatError(f"no record of key {key_id[:16]}... lists the agent {agent_id[:16]}...")
     except FormatError as error:
         raise FormatError(f"{path}: {error}; have it sent again") from error
     return approvals

@@ -58,7 +58,9 @@ def require_standing(vault: Vault, envelope: bytes | None, state: host_states.Ho
     except FormatError:
         return
     if (state or host_states.require_in_service(vault, request.host)).voids(request.created):
-        raise HostRefused(f"the request is void: {show(request.host)} made it before it was rebuilt. Make a new one")
+        raise HostRefused(
+            f"the request is void: {show(request.host)} created it before the host was rebuilt. Create a new request"
+        )
     bans.refuse(vault, {"the requester's key": signer})
 
 
@@ -76,5 +78,5 @@ def _naming(request_id: str) -> Iterator[None]:
     try:
         yield
     except FormatError as error:
-        message = f"the vault's object of the request {request_id} is none ({error}): make a new request"
+        message = f"request {request_id} in the vault is invalid ({error}); create a new request"
         raise type(error)(message) from error

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: Approvals of one agent for one key and request that are read: each mends the one before.
 MOST_APPROVALS = 16
-_LIFTING = "If the evidence is wrong, a quorum of its agents lifts the freeze (freeze_lift)"
+_LIFTING = "If the evidence is wrong, a quorum of its agents can unfreeze the key (freeze_lift)"
 
 
 @dataclass(frozen=True)
@@ -210,6 +210,6 @@ def create_approval(vault: Vault, request_id: str, key_id: str, agent_id: str, e
         if vault.create({paths.approval(request_id, key_id, agent_id, number): envelope}):
             return
     raise FormatError(
-        f"there are {MOST_APPROVALS} approvals of this agent for key {key_id[:16]}... already, none of them good: "
-        "make a new request"
+        f"the vault already has {MOST_APPROVALS} approvals by this agent for key {key_id[:16]}..., none of them valid; "
+        "create a new request"
     )

@@ -73,7 +73,9 @@ def read_acceptances(options: Sequence[Mapping], today: datetime.date) -> list[A
 def _read(item: Mapping, option: str, today: datetime.date) -> Acceptance:
     kind = finding_kinds.BY_NAME.get(str(item["id"]))
     if kind is None:
-        raise OptionError(f"{option}.id: {str(item['id'])!r} is no kind of finding; docs/reference/audit.md lists them")
+        raise OptionError(
+            f"{option}.id: {str(item['id'])!r} is not a known finding ID; docs/reference/audit.md lists them"
+        )
     if not str(item["reason"]).strip():
         raise OptionError(f"{option}.reason: say why the finding is accepted")
     return Acceptance(
@@ -85,12 +87,14 @@ def _read_narrowing(item: Mapping, option: str) -> dict[str, str | None]:
     """What the acceptance is narrowed by."""
     narrow = {name: str(item[name]) if item.get(name) is not None else None for name in _NARROWING}
     if not any(narrow.values()):
-        raise OptionError(f"{option}: name host, place, key_id or fingerprint; a whole kind cannot be accepted")
+        raise OptionError(
+            f"{option}: specify host, place, key_id or fingerprint; a finding ID cannot be accepted everywhere"
+        )
     place = narrow["place"] or ""
     alone = not any(narrow[name] for name in _NARROWING if name != "place")
     if alone and _WILD.search(place) and not _NARROW.match(place):
         raise OptionError(
-            f"{option}.place: {place!r} fits places of every kind on every host; begin it with a whole folder, such as "
+            f"{option}.place: {place!r} is too broad for all hosts; begin it with a complete directory name, such as "
             "/srv/*, or add host, key_id or fingerprint"
         )
     return narrow
@@ -106,9 +110,7 @@ def _read_end(item: Mapping, option: str, today: datetime.date) -> datetime.date
     except ValueError as error:
         raise OptionError(f"{option}.expires: give the last day as YYYY-MM-DD") from error
     if expires > today + _LONGEST:
-        raise OptionError(
-            f"{option}.expires: nothing is accepted for longer than a year; look at the finding again by then"
-        )
+        raise OptionError(f"{option}.expires: a finding can be accepted for at most one year; choose an earlier date")
     return expires
 
 

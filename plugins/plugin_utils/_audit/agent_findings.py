@@ -30,8 +30,8 @@ _MEMBERS = {
 }
 #: No module makes this certificate anew while the old one is there.
 _REMEDIES = {
-    "post-quantum": "Have the agent move post-quantum.pem away and run the playbook enrol again, which makes a new one "
-    "for the same key; put the new agent.yml into the recovery group.",
+    "post-quantum": "Have the agent move post-quantum.pem away and run the playbook enrol again, which issues a new "
+    "certificate for the same key. Then put the new agent.yml into the recovery group.",
 }
 
 
@@ -98,7 +98,7 @@ def _find_expiring(certificates: Iterable[tuple[str, str, bytes]], moment: Momen
     for name, what, der in first.values():
         end = read_not_after(der)
         if end <= moment.now + moment.warn:
-            verb, severity = ("ends", "") if end > moment.now else ("ended", "high")
+            verb, severity = ("expires", "") if end > moment.now else ("expired", "high")
             detail = f"the {what} certificate of the agent {name} {verb} on {times.write_time(end)}"
             kind = finding_kinds.AGENT_CERTIFICATE_EXPIRING
             yield Finding(kind, "", name, _read_key_id(der), detail, what, severity, _REMEDIES.get(what, ""))
@@ -125,7 +125,7 @@ def _make_unreachable(routes: Sequence[Route], valid: int) -> Finding:
     names = ", ".join(agent.name for agent in group.agents)
     shown = ", ".join(f"{route.revision.host}:{route.revision.place}" for route in routes[:5])
     detail = (
-        f"recovery takes {group.threshold} of the agents {names}, and {valid} have valid certificates; "
+        f"recovery requires {group.threshold} of the agents {names}, and {valid} have valid certificates; "
         f"{len(routes)} archived keys depend on them, such as {shown}"
     )
     place = f"recovery group {group.name}"

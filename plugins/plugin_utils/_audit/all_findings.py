@@ -168,14 +168,14 @@ def _gather_signing(
 def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[Finding]:
     for key, key_id in ((key, key.key_id) for key in all_keys if key.key_id):
         if key_id in vault.banned:
-            yield Finding(KEY_BANNED, key.host, key.place, key_id, "whoever has its copy can use it")
+            yield Finding(KEY_BANNED, key.host, key.place, key_id, "anyone who has a copy can use it")
         elif (
             key.declared
             and vault.replacements
             and not key_notes.is_kept_for_reading(key.place, key_id)
             and key_notes.locate_replacement(key_id, key.host) in vault.replacements
         ):
-            yield Finding(KEY_RETURNED, key.host, key.place, key_id, "a rotation on this host had replaced it")
+            yield Finding(KEY_RETURNED, key.host, key.place, key_id, "an earlier rotation on this host replaced it")
 
 
 def _find_registered(key_id: str, vault: VaultSeen | None) -> Iterator[Evidence]:
@@ -195,7 +195,11 @@ def _find_signing(
         host, place = (current.host, current.place) if current else (record.host, record.place)
         proven = [piece for piece in evidence if piece.proof]
         detail = "; ".join(f"{piece.text} ({piece.proof})" if piece.proof else piece.text for piece in evidence[:5])
-        ending = "" if proven else ". Anybody can have made this evidence, so it raises the alarm and freezes nothing"
+        ending = (
+            ""
+            if proven
+            else ". Anyone could have created this evidence, so it raises an alarm but does not freeze the key"
+        )
         yield Finding(ARCHIVED_KEY_SIGNS, host, place, key_id, detail + ending)
 
 

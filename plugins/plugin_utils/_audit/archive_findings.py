@@ -41,7 +41,8 @@ def find_past_retention(
         over = times.find_period_end(since, rule.value)
         if moment.now >= over:
             detail = (
-                f"a key of {latest.key_owner}, archived from {latest.host}:{latest.place}; retention was over on "
+                f"a key of {latest.key_owner}, archived from {latest.host}:{latest.place}; its retention period "
+                "expired on "
                 f"{over.date().isoformat()} (rule archive_retention: {rule.value})"
             )
             yield Finding(finding_kinds.RETENTION_OVER, "", f"key of {latest.key_owner}", key_id, detail, key_id)
@@ -63,8 +64,8 @@ def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]
     for group, open_keys in groups.items():
         shown = ", ".join(f"{revision.host}:{revision.place}" for revision in open_keys[:5])
         detail = (
-            f"{len(open_keys)} of {len(vault.records)} archived keys open by shares in this vault as soon as RSA and "
-            f"ECDH are broken; such as {shown}"
+            f"{len(open_keys)} of {len(vault.records)} archived keys could be decrypted with the shares in this vault "
+            f"if RSA and ECDH were broken, such as {shown}"
         )
         kind = finding_kinds.OPEN_TO_QUANTUM_COMPUTERS
         yield Finding(kind, "", f"recovery group {group}", "", detail, group, severity)
@@ -79,7 +80,7 @@ def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
             states = Counter(found.deposits[deposit.group] for found in behind)
             shown = ", ".join(explanations.name_key(found.key) for found in behind[:5])
             detail = (
-                f"its last deposit is of {deposit.created}: {explanations.explain_deposit(states)}, such as {shown}"
+                f"its last deposit is dated {deposit.created}: {explanations.explain_deposit(states)}, such as {shown}"
             )
             severity = "high" if states[UNUSABLE] else ""
             place = f"recovery group {deposit.group}"

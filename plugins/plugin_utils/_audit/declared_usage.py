@@ -109,7 +109,7 @@ def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ..
         return ()
     if certificate.key_usage is None or not certificate.key_usage:
         allows_all = certificate.kind == "certificate" and usage in usages.NONSIGNING and not _is_for_efs(certificate)
-        return ("everything, for it has no key usage",) if allows_all else ()
+        return ("everything (it has no key usage extension)",) if allows_all else ()
     surplus = [bit for bit in certificate.key_usage if bit not in allowed]
     if usage in usages.NONSIGNING:
         surplus += usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
@@ -127,5 +127,5 @@ def list_signing_uses(certificate: CertificateSeen) -> tuple[str, ...]:
     if certificate.key_usage:
         signing = [bit for bit in certificate.key_usage if bit not in usages.NONSIGNING_BITS]
     else:
-        signing = ["everything, for it has no key usage"] if certificate.kind == "certificate" else []
+        signing = ["everything (it has no key usage extension)"] if certificate.kind == "certificate" else []
     return (*signing, *usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage))

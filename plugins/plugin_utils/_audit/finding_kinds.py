@@ -38,23 +38,23 @@ class Kind:
 
 WEAK_KEY = Kind(
     *("KL001", "weak-key", "critical", "Weak key"),
-    "Make a new key of an approved algorithm, have it certified, and revoke the certificates of this one. Whatever it "
-    "protected is open to others.",
+    "Generate a new key with an approved algorithm, have it certified, and revoke this key's certificates. Treat "
+    "whatever it protected as exposed.",
 )
 COMPROMISED_KEY = Kind(
     *("KL002", "compromised-key", "critical", "Publicly known private key"),
-    "Take it out of service now: anybody can have this private key. Revoke its certificates and make a new key.",
+    "Take it out of service now: anyone can obtain this private key. Revoke its certificates and generate a new key.",
 )
 READABLE_BY_OTHERS = Kind(
-    *("KL003", "readable-by-others", "high", "Private key open to other users"),
-    "Set its mode to 0600 (keyops_audit_fix does). If users of this host are not all trusted with it, replace the key.",
+    *("KL003", "readable-by-others", "high", "Private key accessible to other users"),
+    "Set its mode to 0600, or use keyops_audit_fix. Replace the key unless every user of this host is trusted with it.",
 )
 WRONG_OWNER = Kind(
     *("KL004", "wrong-owner", "high", "Private key belongs to the wrong user"),
-    "Give the file to the user who is to have it (keyops_audit_fix does where keyops_keys or the policy names one).",
+    "Change the file's owner. keyops_audit_fix does this if keyops_keys or the policy specifies one.",
 )
 NOT_ENCRYPTED = Kind(
-    *("KL005", "not-encrypted", "medium", "Private key lies unencrypted"),
+    *("KL005", "not-encrypted", "medium", "Unencrypted private key"),
     "Encrypt it with a passphrase, or move it into a token.",
 )
 UNKNOWN_USAGE = Kind(
@@ -63,31 +63,31 @@ UNKNOWN_USAGE = Kind(
 )
 DUAL_USAGE = Kind(
     *("KL007", "dual-usage", "high", "One key with more than one usage"),
-    "Make a key for each usage, with a certificate of its own (NIST SP 800-57 Part 1, section 5.2).",
+    "Generate a separate key and certificate for each usage (NIST SP 800-57 Part 1, section 5.2).",
 )
 USAGE_AGAINST_CERTIFICATE = Kind(
     *("KL008", "usage-against-certificate", "high", "Certificate allows more than the key's usage"),
     "Have a certificate issued that allows the key's own usage only, and revoke the other one.",
 )
 KEY_IN_TWO_PLACES = Kind(
-    *("KL009", "key-in-two-places", "high", "The same private key in more than one place"),
-    "Keep one, remove the others; where each host needs a key, make one on each.",
+    *("KL009", "key-in-two-places", "high", "Same private key in more than one location"),
+    "Keep one copy and remove the others. If several hosts need a key, generate one on each.",
 )
 NOT_ARCHIVED = Kind(
     *("KL010", "not-archived", "high", "Encryption key that is not archived"),
-    "Archive it with key_archive before it is lost: what was encrypted to it cannot be read without it.",
+    "Archive it with key_archive before it is lost: data encrypted to it cannot be decrypted without it.",
 )
 ARCHIVED_KEY_SIGNS = Kind(
     *("KL011", "archived-key-signs", "critical", "Archived key that signs"),
-    "Revoke its certificates and make a new key: a signature by a key of which there is an archive proves nothing. If "
-    "it is not frozen, find out first whether the evidence is genuine.",
+    "Revoke its certificates and generate a new key: a signature by an archived key proves nothing. If the key is not "
+    "frozen, first check whether the evidence is genuine.",
 )
 CRYPTOPERIOD_OVER = Kind(
     *("KL012", "cryptoperiod-over", "medium", "Key past its cryptoperiod"),
-    "Make a new key and have it certified. Keep the archive of an encryption key for as long as its messages.",
+    "Generate a new key and have it certified. Keep an encryption key archived for as long as its data is needed.",
 )
 CERTIFICATE_WITHOUT_KEY = Kind(
-    *("KL013", "certificate-without-key", "low", "Certificate whose key is nowhere in the fleet"),
+    *("KL013", "certificate-without-key", "low", "Certificate whose private key was not found"),
     "Remove the certificate if its key is gone, or extend the search to where the key is.",
 )
 KEY_WITHOUT_CERTIFICATE = Kind(
@@ -95,58 +95,58 @@ KEY_WITHOUT_CERTIFICATE = Kind(
     "Have it certified, or remove it if nobody needs it.",
 )
 QUORUM_UNREACHABLE = Kind(
-    *("KL015", "quorum-unreachable", "high", "Fewer agents with valid certificates than recovery takes"),
-    "Renew the agents' certificates or enrol new agents while enough of them can still open, then archive again.",
+    *("KL015", "quorum-unreachable", "high", "Fewer agents with valid certificates than recovery requires"),
+    "Renew the agents' certificates or enrol new agents while a quorum can still decrypt, then archive again.",
 )
 AGENT_CERTIFICATE_EXPIRING = Kind(
-    *("KL016", "agent-certificate-expiring", "medium", "Recovery agent's certificate ends"),
-    "Let the agent have a new certificate for the same key (agent_certificates) and put it into the recovery group.",
+    *("KL016", "agent-certificate-expiring", "medium", "Recovery agent's certificate is expiring or expired"),
+    "Have the agent obtain a new certificate for the same key (agent_certificates), and add it to the recovery group.",
 )
 VAULT_ORPHAN = Kind(
-    *("KL017", "vault-orphan", "low", "Object in the vault that no record names"),
-    "A killed run leaves such objects and they do no harm. Destroy them under dual control if they are many.",
+    *("KL017", "vault-orphan", "low", "Vault object that no record refers to"),
+    "Interrupted runs leave such objects, which are harmless. If there are many, destroy them under dual control.",
 )
 VAULT_SHADOWED = Kind(
-    *("KL018", "vault-shadowed", "medium", "Object in the vault that no reader reaches"),
-    "Find out who wrote it: it lies beyond a gap in the numbers, or under a name that no object has.",
+    *("KL018", "vault-shadowed", "medium", "Unreachable vault object"),
+    "Find out who wrote it: it follows a gap in the numbering, or has an invalid name.",
 )
 RECORD_UNSOUND = Kind(
-    *("KL019", "record-unsound", "high", "Archive record that cannot be used"),
+    *("KL019", "record-unsound", "high", "Invalid archive record"),
     "Find out who wrote it; if the key has no other revision, archive it again.",
 )
 RECEIPT_WITHOUT_RECORD = Kind(
-    *("KL020", "receipt-without-record", "critical", "Receipt of an archive that the vault does not have"),
+    *("KL020", "receipt-without-record", "critical", "Receipt without a matching archive in the vault"),
     "Find out whether this is the vault that the key was archived in, and whether it was rolled back. While the key "
     "still exists, archive it again.",
 )
 LOG_WENT_BACK = Kind(
-    *("KL021", "log-went-back", "critical", "Event log lost events that it had"),
-    "The vault was rolled back, cut off or replaced. Compare it with its backups and with the receipts of the hosts. "
-    "Once a loss is explained, name it in keyops_known_lost_heads.",
+    *("KL021", "log-went-back", "critical", "Events are missing from the event log"),
+    "The vault was rolled back, truncated or replaced. Compare it with its backups and with the receipts of the hosts. "
+    "Once a loss is explained, list it in keyops_known_lost_heads.",
 )
 LOG_UNSOUND = Kind(
     *("KL022", "log-unsound", "high", "Event log does not verify"),
-    "Examine it with lifecycle_log_info. Once a problem is explained, name it in keyops_known_log_problems.",
+    "Examine it with lifecycle_log_info. Once a problem is explained, list it in keyops_known_log_problems.",
 )
 POLICY_VIOLATION = Kind(
-    *("KL023", "policy-violation", "medium", "Against the policy"),
+    *("KL023", "policy-violation", "medium", "Policy violation"),
     "Bring the key into line with the rule, or change the policy.",
 )
 KEY_UNREADABLE = Kind(
     *("KL024", "key-unreadable", "low", "Private key that the audit could not read"),
-    "Audit as root, give its passphrase in keyops_keys, or repair the file.",
+    "Run the audit as root, set the key's passphrase in keyops_keys, or repair the file.",
 )
 TOKEN_UNSOUND = Kind(
     *("KL025", "token-unsound", "high", "Token that does not enforce its own rules"),
-    "Keep no signing keys on it; update its firmware or take another token (docs/reference/tokens.md).",
+    "Do not keep signing keys on it. Update its firmware or use another token (docs/reference/tokens.md).",
 )
 HOST_NOT_AUDITED = Kind(
     *("KL026", "host-not-audited", "high", "Host that was not audited"),
-    "Find out why it could not be reached or asked, and run the audit again.",
+    "Find out why the host was unreachable or its task failed, and run the audit again.",
 )
 PLACE_NOT_AUDITED = Kind(
-    *("KL027", "place-not-audited", "info", "Place that was not searched"),
-    "Audit as root, raise the limits of the search, or leave the place out on purpose.",
+    *("KL027", "place-not-audited", "info", "Location that was not searched"),
+    "Run the audit as root, raise the search limits, or exclude the location explicitly.",
 )
 ARCHIVE_INCOMPLETE = Kind(
     *("KL028", "archive-incomplete", "critical", "Record whose sealed key or shares are not in the vault"),
@@ -154,8 +154,8 @@ ARCHIVE_INCOMPLETE = Kind(
 )
 KEY_FROZEN = Kind(
     *("KL029", "key-frozen", "high", "Archived key that is frozen"),
-    "Look at the evidence in the event log, revoke the key's certificates, and make a new key. If it is wrong, a "
-    "quorum of its agents lifts the freeze (freeze_lift).",
+    "Review the evidence in the event log, revoke the key's certificates, and generate a new key. If the evidence is "
+    "wrong, a quorum of its agents can unfreeze the key (freeze_lift).",
 )
 FACTS_CONTRADICT = Kind(
     *("KL030", "facts-contradict", "high", "Host's facts contradict the public key"),
@@ -163,20 +163,20 @@ FACTS_CONTRADICT = Kind(
 )
 KEY_LOST = Kind(
     *("KL031", "key-lost", "critical", "Archived key that is lost"),
-    "Ask the recovery agents for it (the playbook request), before somebody needs it. Make no other key in its place: "
-    "what was encrypted to this one opens with no other.",
+    "Recover it with the playbook request before it is needed. Do not generate a replacement: no other key can "
+    "decrypt its data.",
 )
 REQUESTER_CERTIFICATE_ENDS = Kind(
-    *("KL032", "requester-certificate-ends", "medium", "Certificate that signs recovery requests ends"),
-    "Have a new one issued. With an expired one the host can ask for no lost key. The role recovery renews it by "
-    "itself where it is self-signed.",
+    *("KL032", "requester-certificate-ends", "medium", "Certificate for recovery requests is expiring or expired"),
+    "Have a new one issued. With an expired certificate, the host cannot request lost keys. The role recovery renews "
+    "a self-signed one automatically.",
 )
 AGENTS_UNPROVEN = Kind(
-    *("KL033", "agents-unproven", "info", "Recovery group whose agents have not proven lately that their keys work"),
-    "Have the agents run the playbook prove. What they notice on the day of a loss is too late.",
+    *("KL033", "agents-unproven", "info", "Recovery group with too few current proofs"),
+    "Have the agents run the playbook prove. It detects unusable agent keys before a recovery depends on them.",
 )
 RETENTION_OVER = Kind(
-    *("KL034", "retention-over", "info", "Archived key that is kept longer than the policy wants"),
+    *("KL034", "retention-over", "info", "Archived key past its retention period"),
     "Have its agents decide to destroy it (the playbook decide), or place a hold (the playbook hold).",
 )
 ESCROW_BEHIND = Kind(
@@ -184,14 +184,14 @@ ESCROW_BEHIND = Kind(
     "Write a new deposit and have it received (the playbook deposit).",
 )
 OPEN_TO_QUANTUM_COMPUTERS = Kind(
-    *("KL036", "open-to-quantum-computers", "info", "Archived keys that RSA and ECDH alone protect"),
-    "Have the agents make post-quantum keys (the playbook enrol), add the layer (protect), and have them decide to "
+    *("KL036", "open-to-quantum-computers", "info", "Archived keys protected only by RSA or ECDH"),
+    "Have the agents generate post-quantum keys (the playbook enrol), add the layer (protect), and have them decide to "
     "destroy the shares without it.",
 )
 GROUP_UNPROVEN = Kind(
-    *("KL037", "group-unproven", "medium", "Recovery group whose new shares nobody has proven yet"),
+    *("KL037", "group-unproven", "medium", "Recovery group whose new shares are not yet verified"),
     "Have all its new agents run the playbook take_over, the prover last, and then complete_handover. Until then only "
-    "the old agents open the keys: they keep theirs.",
+    "the old agents can recover the keys, so they must keep their own keys.",
 )
 NOT_RECOVERABLE = Kind(
     *("KL038", "not-recoverable", "critical", "Archived key that today's agents cannot recover"),
@@ -223,7 +223,7 @@ KEY_BANNED = Kind(
     "Run the playbook compromise with its key ID, which replaces it or says what to do with this copy.",
 )
 KEY_RETURNED = Kind(
-    *("KL044", "key-returned", "high", "Key in use that a rotation had replaced"),
+    *("KL044", "key-returned", "high", "Rotated key that is back in use"),
     "Find out what brought it back, such as a restore of files, and rotate it again by its key ID.",
 )
 

@@ -87,7 +87,9 @@ def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
     try:
         return frozenset(check_digest(digest.lower()) for digest in digests)
     except FormatError as error:
-        raise OptionError("known_lost_heads: an item is not 64 hexadecimal digits; give digests of heads") from error
+        raise OptionError(
+            "known_lost_heads: an item is not 64 hexadecimal digits; specify digests of event log heads"
+        ) from error
 
 
 def _keep(task: ControllerTask, folder: str, outcome: dict, expected: list[Head]) -> None:
@@ -108,7 +110,7 @@ def _mark_limited(task: ControllerTask, result: dict) -> dict:
     built = result["audit"]
     return {
         **result,
-        "audit": {**built, "limit": limit, "notes": [*built["notes"], f"hosts beside those of --limit {limit}"]},
+        "audit": {**built, "limit": limit, "notes": [*built["notes"], f"hosts outside --limit {limit}"]},
     }
 
 
@@ -235,5 +237,5 @@ def _find_rollback(task: ControllerTask, explained: Set[str]) -> list[Finding]:
 
 def _read_mapping(value: object, option: str) -> Mapping:
     if not isinstance(value, Mapping):
-        raise OptionError(f"{option}: give a dictionary by the hosts' inventory names")
+        raise OptionError(f"{option}: must be a dictionary keyed by inventory hostname")
     return value

@@ -27,12 +27,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.key_findin
 #: Places that a finding about copies names.
 _NAMED = 20
 _MISSING_SEVERITY = "medium"
-_KEEP_CERTIFICATE = (
-    "Keep the certificate, and ask the recovery agents for its key (the playbook request) where it is needed."
-)
+_KEEP_CERTIFICATE = "Keep the certificate. If its key is needed, recover it with the playbook request."
 _RENEW_DATA_RECOVERY_AGENT = (
-    "Have a new certificate issued, and put it into the domain's policy: with an expired one there, Windows encrypts "
-    "no file. Keep the old one and its key for the files that name it."
+    "Have a new certificate issued, and add it to the domain policy: Windows cannot encrypt files while the policy "
+    "has an expired one. Keep the old certificate and its key for existing files."
 )
 _BOUND = re.compile(r"search\.max_(?:files|seconds|results)")
 
@@ -47,7 +45,7 @@ def find_copies(keys: Iterable[KeySeen]) -> Iterator[Finding]:
         if len(same) > 1:
             where = [f"{key.host}:{key.place}" for key in same]
             more = f" and {len(where) - _NAMED} more" if len(where) > _NAMED else ""
-            detail = f"it is in {len(where)} places: {', '.join(where[:_NAMED])}{more}"
+            detail = f"it is stored in {len(where)} locations: {', '.join(where[:_NAMED])}{more}"
             # Who accepts two places by their fingerprint has not accepted a third.
             yield Finding(
                 finding_kinds.KEY_IN_TWO_PLACES, same[0].host, same[0].place, key_id, detail, "\n".join(sorted(where))
@@ -66,9 +64,11 @@ def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Seque
             key_id = vault.belongs.get(host.name, {}).get(places.normalize(place))
             if key_id and key_id not in everywhere:
                 archived = [record.created[:10] for record in vault.records.get(key_id, ())[:1]]
-                detail = f"its key was archived{' on ' + archived[0] if archived else ''}, and is no longer there"
+                detail = (
+                    f"the key was archived{' on ' + archived[0] if archived else ''} and is now missing from the host"
+                )
                 remedy = (
-                    "Ask for it, before somebody needs it, and make no other key in its place: "
+                    "Do not generate a replacement. Request its recovery before it is needed: "
                     f"{request_command(inventory, host.name, [place])}"
                 )
                 yield Finding(finding_kinds.KEY_LOST, host.name, place, key_id, detail, remedy=remedy)
@@ -90,7 +90,8 @@ def find_lonely_certificates(
                 archived = vault is not None and certificate.key_id in vault.records
                 more = " Its key is archived." if archived else ""
                 detail = (
-                    f"no host has the key of the certificate of {certificate.subject or 'an unnamed subject'}.{more}"
+                    "no host has the private key for the certificate of "
+                    f"{certificate.subject or 'an unnamed subject'}.{more}"
                 )
                 subject, remedy = certificate.not_after or "", _KEEP_CERTIFICATE if archived else ""
                 kind = finding_kinds.CERTIFICATE_WITHOUT_KEY
@@ -148,7 +149,7 @@ def _judge_end(certificate: CertificateSeen, moment: Moment) -> tuple[str, str] 
     end = parse_moment(certificate.not_after)
     if end is None or end > moment.now + moment.warn:
         return None
-    return ("ends", "") if end > moment.now else ("ended", "high")
+    return ("expires", "") if end > moment.now else ("expired", "high")
 
 
 def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) -> Iterator[Finding]:
@@ -158,7 +159,7 @@ def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) ->
             recorded = {record.sealed_key for record in vault.records.get(receipt.key_id, ())}
             if receipt.sealed_key not in recorded:
                 have = "other archives of this key" if recorded else "no archive of this key"
-                detail = f"the receipt names the sealed key {receipt.sealed_key[:16]}, and the vault has {have}"
+                detail = f"the receipt refers to the sealed key {receipt.sealed_key[:16]}, but the vault has {have}"
                 yield Finding(
                     finding_kinds.RECEIPT_WITHOUT_RECORD, host.name, "", receipt.key_id, detail, receipt.sealed_key
                 )

@@ -90,11 +90,11 @@ def _identify(pem: str) -> tuple[str, str] | None:
 
 def _find_contradiction(claim: _Claim, true: tuple[str, str] | None) -> str | None:
     if true is None:
-        return "what it sends as its public key cannot be read"
+        return "the public key that the host reported cannot be parsed"
     if true[0] != claim.key_id:
         return f"its public key has the key ID {true[0]}"
     # The numbers of an RSASSA-PSS key are those of an RSA key, and its public key is written as one.
     is_pss = claim.algorithm == "rsassa-pss" and true[1].startswith("rsa-")
     if claim.algorithm in (None, host_rows.UNKNOWN, true[1]) or is_pss:
         return None
-    return f"its public key is {true[1]}, and the host claims {claim.algorithm}"
+    return f"its public key is {true[1]}, but the host claims {claim.algorithm}"

@@ -70,7 +70,7 @@ class Reader:
         if self.unread:
             problems.append(f"{self.unread} of the rows that it sent are malformed and were left out")
         if self.cut:
-            problems.append(f"{self.cut} rows are more than a host can have, and were left out")
+            problems.append(f"{self.cut} rows exceed the limit for one host and were left out")
         return "; ".join([*problems, "somebody may have tampered with the host"]) if problems else None
 
 
@@ -125,7 +125,7 @@ def require_text(value: Any) -> str:
 
 def _describe_whole(value: Any) -> str:
     if not isinstance(value, str):
-        raise TypeError("no text")
+        raise TypeError("not a string")
     return value[:_LONGEST]
 
 
@@ -138,7 +138,7 @@ def require_texts(value: Any) -> tuple[str, ...] | None:
     if value is None:
         return None
     if not isinstance(value, (list, tuple)):
-        raise TypeError("no list")
+        raise TypeError("not a list")
     return tuple(map(require_text, value[:IN_ROW]))
 
 

@@ -148,10 +148,10 @@ def _judge_file(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
     for name, have in (("owner", key.owner), ("group", key.group)):
         wanted = key.declared.get(name)
         if wanted is not None and have is not None and str(wanted) != have:
-            detail = f"its {name} is {have}, and keyops_keys says {wanted}"
+            detail = f"its {name} is {have}, but keyops_keys specifies {wanted}"
             yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"{name} {have}")
     if key.owner is not None and key.owner.isdigit() and key.declared.get("owner") is None and "owners" not in rules:
-        detail = f"its owner is the number {key.owner}, which is no user of the host"
+        detail = f"its owner is UID {key.owner}, which is not a user on the host"
         yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"owner {key.owner}")
 
 
@@ -164,7 +164,7 @@ def _judge_usage(key: KeySeen, used: Usage) -> Iterator[Finding]:
         yield _make_finding(key, finding_kinds.DUAL_USAGE, detail)
     elif used.name is None:
         yield _make_finding(
-            key, finding_kinds.UNKNOWN_USAGE, "neither the key nor a certificate nor keyops_keys names a usage"
+            key, finding_kinds.UNKNOWN_USAGE, "no usage is stated in the key, in a certificate or in keyops_keys"
         )
     elif used.stated:
         for certificate in (*key.certificates, *key.elsewhere):
@@ -173,7 +173,7 @@ def _judge_usage(key: KeySeen, used: Usage) -> Iterator[Finding]:
                     certificate.source if certificate.host == key.host else f"{certificate.host}:{certificate.source}"
                 )
                 detail = (
-                    f"the {certificate.kind} {source} allows {', '.join(beyond)}, and the key's usage is {used.name}"
+                    f"the {certificate.kind} {source} allows {', '.join(beyond)}, but the key's usage is {used.name}"
                 )
                 yield _make_finding(
                     key, finding_kinds.USAGE_AGAINST_CERTIFICATE, detail, f"{source} {certificate.kind}"
@@ -190,9 +190,9 @@ def _judge_certificates(key: KeySeen, used: Usage, known: Known) -> Iterator[Fin
     # A key that is declared without a request is to have no certificate.
     is_wanted = not key.declared or "request" in key.declared
     if not certified and not is_ssh and is_wanted and not key.on_token:
-        requested = " A certificate request exists." if key.certificates else ""
+        requested = " A CSR exists." if key.certificates else ""
         yield _make_finding(
-            key, finding_kinds.KEY_WITHOUT_CERTIFICATE, f"no certificate on this host is for it.{requested}"
+            key, finding_kinds.KEY_WITHOUT_CERTIFICATE, f"no certificate on this host matches it.{requested}"
         )
 
 

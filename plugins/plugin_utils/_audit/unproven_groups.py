@@ -44,7 +44,8 @@ def find_unproven(vault: Vault, sound: Mapping[str, Sequence[Record]]) -> Iterat
             keys = len({key_id for key_id, *dummy in places})
             awaited = missing_steps.list_awaited(vault, new, signer_id, places)
             detail = (
-                f"{keys} keys are to be opened by {new.threshold} of {len(new.agents)} agents, whose shares were made "
+                f"{keys} keys are being reshared to {new.threshold} of {len(new.agents)} agents, whose shares were "
+                "created "
                 f"on {handover.created}; {missing_steps.describe_awaited(new, awaited)}"
             )
             yield Finding(finding_kinds.GROUP_UNPROVEN, "", f"recovery group {name}", "", detail, new.agent_id)

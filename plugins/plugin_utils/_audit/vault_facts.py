@@ -112,7 +112,7 @@ def _find_unlayered(vault: Vault, sound: Mapping[str, Sequence[Record]]) -> dict
 def _explain_freeze(freeze: freezes.Frozen) -> str:
     """The reason. A key counts as frozen until all revisions of its record are lifted, whoever wrote them."""
     lifted = ", ".join(map(str, sorted(freeze.lifted_for)))
-    return f"{freeze.reason} (lifted for revision {lifted} of its record only)" if lifted else freeze.reason
+    return f"{freeze.reason} (unfrozen for revision {lifted} of its record only)" if lifted else freeze.reason
 
 
 def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
@@ -159,7 +159,7 @@ def _find_orphans(vault: Vault, parts: set[str]) -> Iterator[Finding]:
         for start in range(0, len(loose), _NAMES):
             existing = vault.exists(loose[start : start + _NAMES])
             for path in sorted(existing):
-                yield _make_finding(finding_kinds.VAULT_ORPHAN, path, "no record names it")
+                yield _make_finding(finding_kinds.VAULT_ORPHAN, path, "no record refers to it")
 
 
 def _find_strangers(vault: Vault) -> Iterator[Finding]:
@@ -171,7 +171,9 @@ def _find_strangers(vault: Vault) -> Iterator[Finding]:
             for name in vault.strangers(f"{folder}/"):
                 shown = name.encode("unicode_escape").decode("ascii")[:200]
                 yield _make_finding(
-                    finding_kinds.VAULT_SHADOWED, shown, "no object of a vault has this name; somebody put it there"
+                    finding_kinds.VAULT_SHADOWED,
+                    shown,
+                    "this is not a valid name for a vault object; something else wrote it",
                 )
         except VaultForbidden:
             continue

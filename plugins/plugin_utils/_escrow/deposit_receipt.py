@@ -27,7 +27,7 @@ def run(task: ControllerTask) -> dict:
     is_new = content not in numbered.read(task.vault, paths.deposit_receipt, [name])[name]
     survey = read_survey(task.vault, task.params["recovery_groups"])
     if not survey.keys:
-        raise OptionError("vault: there are no records in it; name the vault that the deposit is from")
+        raise OptionError("vault: contains no records; specify the vault that the deposit was written from")
     if is_new and not task.check_mode:
         detail = f"group {receipt.group}: {receipt.keys} keys, deposited {receipt.deposited}, digest {receipt.digest}"
         task.log.write("deposit", "success", detail=f"receipt of {detail}")  # first, as with an approval

@@ -39,13 +39,13 @@ def run(task: ControllerTask) -> dict:
     envelope = task.vault.read([paths.MANIFEST]).get(paths.MANIFEST)
     if envelope is None:
         raise ObjectNotFound(
-            "vault: this is no deposit; it has no manifest. Have the owner write it with escrow_deposit"
+            "vault: this is not a deposit; it has no manifest. Have the owner write it with escrow_deposit"
         )
     manifest = Manifest.verify(envelope, certificate)  # 1
     if deposits.digest_of(task.vault) != (manifest.objects, manifest.digest):  # 2
         raise DigestMismatch(
-            "vault: the deposit does not hold what its manifest says: something was changed, added or lost on its way. "
-            "Have the owner hand it over again"
+            "vault: the deposit does not match its manifest: something was changed, added or lost in transit. Have "
+            "the owner send it again"
         )
     owners = _check_keys(task, manifest)
     receipt = _write_receipt(task, manifest)
@@ -77,7 +77,9 @@ def _check_keys(task: ControllerTask, manifest: Manifest) -> set[str]:
         for key_id, revisions in present.items():
             own = [item for item in revisions if any(group.name == manifest.group for group in item.groups)]
             if not own or len(records.list_intact(task.vault, own)) != len(own):
-                raise ObjectNotFound(f"key {key_id[:16]}... is not whole in this deposit: have the owner write it anew")
+                raise ObjectNotFound(
+                    f"key {key_id[:16]}... is incomplete in this deposit; have the owner write a new deposit"
+                )
             owners.update(item.key_owner for item in own if isinstance(item, Record))
     return owners
 
@@ -92,7 +94,7 @@ def _write_receipt(task: ControllerTask, manifest: Manifest) -> bool:
     if any((each.digest, each.deposited) == (manifest.digest, manifest.created) for each in earlier):
         return False
     if existing:
-        raise OptionError(f"receipt: {dest} exists and is another receipt, or none; name another file")
+        raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; choose another path")
     if not task.check_mode:
         now = times.write_time(times.now())
         receipt = DepositReceipt(manifest.group, now, manifest.created, manifest.keys, manifest.digest)

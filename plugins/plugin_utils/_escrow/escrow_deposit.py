@@ -116,9 +116,9 @@ def _read_deposit(dest: str, group: str) -> Manifest | None:
         with open_vault({"backend": "sqlite", "path": dest}, check_mode=True) as vault:
             manifest = Manifest.read_unverified(vault.read([paths.MANIFEST])[paths.MANIFEST])
     except (VaultError, FormatError, KeyError) as error:
-        raise OptionError(f"dest: {dest} exists and is no deposit; name another file") from error
+        raise OptionError(f"dest: {dest} exists and is not a deposit; choose another path") from error
     if manifest.group != group:
-        raise OptionError(f"dest: {dest} is the deposit of the group {manifest.group!r}; name another file")
+        raise OptionError(f"dest: {dest} is the deposit of the group {manifest.group!r}; choose another path")
     return manifest
 
 
@@ -155,7 +155,7 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
     if not others:
         return keys, []
     return keys, [
-        f"the group {group!r} cannot open {len(others)} keys, so they are not in the deposit: "
+        f"the group {group!r} cannot decrypt {len(others)} keys, so they are not in the deposit: "
         f"{', '.join(others[:20])}. Run archive on their hosts with this group in keyops_recovery_groups"
     ]
 
@@ -182,7 +182,8 @@ def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str
     intact = {stored_shares.name_plainly(path) for path in objects}.difference(*(key.missing for key in keys))
     if lost := sorted(_list_needed(own, group, statements) - intact):
         raise VaultError(
-            f"the vault lacks {lost[0]} and {len(lost) - 1} more, so no deposit would be whole: run the audit"
+            f"the vault lacks {lost[0]} and {len(lost) - 1} more object(s), so the deposit would be incomplete; run "
+            "the audit"
         )
     # Records come last: without its parts a record is no archive.
     deposit.create({path: content for path, content in objects.items() if not path.startswith("records/")})

@@ -106,7 +106,10 @@ class AgentChange:
         if self.leaving:
             rounds = f"{recipient} (recipient) restores the lost ones, then {receiver} takes over"
             return f"{about}: {self.leaving.name} is lost; {first}{rounds}."
-        rounds = f"{recipient} (recipient) makes new ones, all take theirs, then {receiver} (prover) verifies them"
+        rounds = (
+            f"{recipient} (recipient) creates new shares, all agents take over theirs, then {receiver} (prover) "
+            "verifies them"
+        )
         return f"{about}: reshare to {new.threshold} of {len(new.agents)}; {first}{rounds}."
 
 
@@ -146,7 +149,7 @@ def explain_unlisted(desired: Mapping[str, DesiredGroup], present: Sound) -> tup
         if is_renamed:
             problems.append(f"{fact} Undo the renaming, or list it again with today's agents, who then take it over.")
         else:
-            remarks.append(f"{fact} Its shares stay.")
+            remarks.append(f"{fact} Its shares are kept.")
     return problems, remarks
 
 
@@ -212,7 +215,7 @@ def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
     for wrong in (name for name in declared if name in staying or declared.count(name) > 1):
         raise RecoveryGroupError(
             f"recovery_groups: group {desired.group.name!r}: successors: {wrong!r} would have two shares; give each "
-            f"agent who leaves another of {', '.join(sorted(joining))}"
+            f"departing agent a different successor from {', '.join(sorted(joining))}"
         )
     paired = {}
     for agent in leaving:
@@ -272,6 +275,6 @@ def check_names(desired: DesiredGroup, recorded: Set[str]) -> None:
             raise RecoveryGroupError(f"{where}: {member}: {name!r} is not one of its agents{remedy}")
     for old, new in desired.successors.items():
         if old in members and old != new:
-            raise RecoveryGroupError(f"{where}: {old!r} leaves according to successors; remove them from agents")
+            raise RecoveryGroupError(f"{where}: {old!r} is leaving according to successors; remove them from agents")
     if option["prover"] and option["prover"] == option["recipient"]:
         raise RecoveryGroupError(f"{where}: the prover verifies the recipient's work; name two different agents")

@@ -64,7 +64,7 @@ _OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 #: The event log's words, where they differ from those of letters.
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
-_BACKUPS = "Backups, deposits and letters from before still have them."
+_BACKUPS = "Earlier backups, deposits and letters still contain them."
 
 
 def run(task: ControllerTask) -> dict:
@@ -209,7 +209,9 @@ class _Round:
         is_server = not self._task.vault.place.startswith("sqlite ")
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
         if vault is None or vault.place != self._task.vault.place:
-            self._problems.append("Old shares can go now: set keyops_destroyer_vault to the duty destroyer's login.")
+            self._problems.append(
+                "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
+            )
             return False
         task = self._make_task(decision_id=found.decision_id, purpose=found.purpose, certificate=None)
         result = key_destruction.run(replace(task, vault=vault))

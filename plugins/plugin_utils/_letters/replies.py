@@ -72,7 +72,7 @@ def _verify(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
     answer = verify_answer(message.header, sent.letter)
     own = re.compile(rf"(approvals|lifts)(/[0-9a-z]{{1,64}}){{2}}/{sent.letter.to.agent_id}/[0-9]+")
     if answer.contents != hash_contents(message.objects) or not all(map(own.fullmatch, message.objects)):
-        raise SignatureInvalid(f"it has objects that {sent.letter.to.name} has not signed, or may not write")
+        raise SignatureInvalid(f"it contains objects that {sent.letter.to.name} has not signed, or may not write")
     return Reply(files, sent, answer, message)
 
 

@@ -86,7 +86,7 @@ def make_change(name: str, taken: Mapping[str, Sequence[_Taken]], sound: Sound, 
         ),
         replace=lambda revision: _replace_agent(revision, taken, list_sources(revision)),
         key_detail=f"successor of {name}",
-        detail=f"{name} is no agent of these keys any more",
+        detail=f"{name} is no longer an agent of these keys",
     )
 
 

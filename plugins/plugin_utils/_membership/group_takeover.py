@@ -37,7 +37,7 @@ def find_awaited(vault: Vault, own_id: str, groups: Iterable[NewGroup], places: 
     warnings = []
     if names and own_id == new.prover_id:
         warnings.append(
-            f"you prove the new shares of the group {new.name}, and should be last: {', '.join(names)} must run the "
+            f"you are the prover of the group {new.name} and should go last: {', '.join(names)} must run the "
             "playbook take_over, too. Until then complete_handover changes nothing"
         )
     return {"awaited": names, "warnings": warnings}

@@ -48,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 def run(task: ControllerTask) -> dict:
     """Put the successors of an agent, or of a group, into its place."""
     if (task.params["agent"] is None) == (task.params["group"] is None):
-        raise OptionError("name agent, who leaves, or group, which has got new shares")
+        raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
     return _replace_agents(task, task.params["agent"]) if task.params["agent"] else _replace_group(task)
 
 
@@ -72,7 +72,7 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
     if not leaving or (not results and named != leaving and missing_steps.has_successor(task.vault, named - leaving)):
         raise OptionError(
             f"recovery_groups: {name!r} is still an agent there, with the same keys. Replace that entry with the "
-            "successor's agent.yml first, or hosts keep archiving to the agent who leaves"
+            "successor's agent.yml first, or hosts keep archiving to the departing agent"
         )
     result = _conclude(
         task,
@@ -91,7 +91,9 @@ def _replace_group(task: ControllerTask) -> dict:
     wanted = next((group for group in groups if group.name == name), None)
     if wanted is None:
         nearest = suggest(name, [group.name for group in groups])
-        raise OptionError(f"recovery_groups: has no group {name!r}{nearest}; it must list the new agents and threshold")
+        raise OptionError(
+            f"recovery_groups: there is no group {name!r}{nearest}; it must list the new agents and threshold"
+        )
     members = Members(task.vault)
     members.require_group("group", name)
     reshared = Reshared(task.vault, wanted)
@@ -99,7 +101,7 @@ def _replace_group(task: ControllerTask) -> dict:
         is_concerned=reshared.is_concerned,
         replace=reshared.replace,
         key_detail=f"group {name}: {wanted.threshold} of {len(wanted.agents)} agents",
-        detail=f"the group {name} has other agents or another threshold",
+        detail=f"the group {name} has different agents or a different threshold",
     )
     results: list[dict] = []
     for sound, present in current_revisions.walk_present(task.vault):

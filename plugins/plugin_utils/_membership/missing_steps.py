@@ -22,9 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_REPEAT = "Repeat hand_over (of a lost agent: replace_agent) and take_over, then this"
+_REPEAT = "Repeat hand_over (replace_agent for a lost agent) and take_over, then run this again"
 _MERGE = (
-    "If that was done in a copy of the vault, run merge now, with the new agents in recovery_groups. Then repeat this"
+    "If that was done in a copy of the vault, run merge now, with the new agents in recovery_groups. Then try again"
 )
 
 
@@ -39,8 +39,8 @@ def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: 
     if maker := find_maker(statements):
         maker_id, new = maker
         if awaited := list_awaited(vault, new, maker_id, places):
-            return f"New shares are made, and {describe_awaited(new, awaited)}. {_MERGE}"
-        return "Repeat reshare, and take_over with the prover last, then this"
+            return f"New shares exist; {describe_awaited(new, awaited)}. {_MERGE}"
+        return "Repeat reshare, and take_over with the prover last, then run this again"
     if released := _describe_released(_read(statements), names):
         return f"{released} must run reshare, as the last of m old agents. {_MERGE}"
     return f"No old agent has run reshare for the group with the ID {group_id}. {_MERGE}"
@@ -74,13 +74,15 @@ def explain_agent(
         return _REPEAT
     if strangers:
         return (
-            f"The successor is {', '.join(sorted(strangers))}, whom recovery_groups does not have with these "
-            f"certificates: put the successor there in the place of {name}, run merge again if agents work with a copy "
-            "of the vault, and repeat this"
+            f"The successor is {', '.join(sorted(strangers))}, who is not in recovery_groups with these certificates. "
+            f"Replace {name} there with the successor, run merge again if agents work with a copy "
+            "of the vault, and try again"
         )
     if released := _describe_released(said, names):
         return f"{released} must run replace_agent, as the last of m agents. {_MERGE}"
-    return f"{name} has not run hand_over; if the keys of {name} are lost, m others run replace_agent. {_MERGE}"
+    return (
+        f"{name} has not run hand_over; if the keys of {name} are lost, m other agents must run replace_agent. {_MERGE}"
+    )
 
 
 def explain_nothing_handed(
@@ -90,7 +92,10 @@ def explain_nothing_handed(
     said = [item for item in _read(read_about(vault, names, successor_id)) if item[1].agent_id in leaving]
     if released := _describe_released(said, names):
         return f"{released} must run replace_agent first"
-    return f"{name} must run hand_over first, with this agent's agent.yml; for a lost agent, m others run replace_agent"
+    return (
+        f"{name} must run hand_over first, with this agent's agent.yml; for a lost agent, m other agents must run "
+        "replace_agent"
+    )
 
 
 def read_about(vault: Vault, agent_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
@@ -185,5 +190,7 @@ def describe_awaited(new: NewGroup, awaited: Iterable[Successor]) -> str:
     awaited = list(awaited)
     others = [agent.name for agent in awaited if agent != new.prover]
     steps = [f"{', '.join(others)} must run take_over"] if others else []
-    steps += [f"{new.prover.name} is to prove them"] if new.prover in awaited else []
-    return ", and then ".join(steps) or "all agents have taken them over, and complete_handover is missing"
+    steps += [f"{new.prover.name} must verify the shares as the prover"] if new.prover in awaited else []
+    return (
+        ", and then ".join(steps) or "all agents have taken over their shares, but complete_handover has not been run"
+    )

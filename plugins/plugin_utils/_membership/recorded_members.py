@@ -48,7 +48,7 @@ class Members:
         if own_id in self.names:
             raise AgentUnknown(f"agent: these keys belong to {self.names[own_id]!r}, not to {name!r}")
         raise AgentUnknown(
-            f"agent: the records have {name!r} with other keys than these (agent ID {own_id}). Use the earlier keys "
+            f"agent: the records list {name!r} with different keys (agent ID {own_id}). Use the earlier keys "
             "(keyops_agent_dir); if they are lost, the other agents must run the playbook replace_agent"
         )
 

@@ -58,7 +58,7 @@ def _hand_over(task: ControllerTask, successor: Successor) -> dict:
         }
         if missing:
             results += _hand_over_some(task, own_id, successor, missing)
-            undone.update(dict.fromkeys(missing, "its record has another signing key for this agent"))
+            undone.update(dict.fromkeys(missing, "its record has a different signing key for this agent"))
         seen += len(present)
         if time.monotonic() > last + _PAUSE:
             last = time.monotonic()

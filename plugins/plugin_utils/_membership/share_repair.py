@@ -83,10 +83,10 @@ def _make_pairs(task: ControllerTask, successor: Successor | NewGroup) -> list[_
     else:
         lost_ids = members.resolve("lost", task.params["lost"]) - {successor.agent_id}
     if not lost_ids:
-        raise OptionError("successor: has the keys of the lost agent; use the agent.yml of the new enrolment")
+        raise OptionError("successor: has the keys of the lost agent; use the agent.yml from the new enrolment")
     recipient_ids = members.resolve("recipient", task.params["recipient"]) - lost_ids
     if not recipient_ids:
-        raise OptionError("recipient: is the lost agent; choose an agent who has their keys")
+        raise OptionError("recipient: is the lost agent; choose an agent who still has their keys")
     own_id = task.call("identify").relay["agent_id"]
     members.require_own(task.params["agent"], own_id)
     return [_Pair(task.vault, successor, own_id, lost, to) for lost in sorted(lost_ids) for to in sorted(recipient_ids)]
@@ -106,7 +106,7 @@ class _Pair:
         self.last_id = successor.prover_id if isinstance(successor, NewGroup) else successor.agent_id
         if self.last_id == recipient_id:
             raise OptionError(
-                "recipient: works out the shares, and cannot be who gets or proves them; choose another one"
+                "recipient: computes the shares, so cannot also be the successor or the prover; choose another agent"
             )
         self.successor, self.lost_id, self.recipient_id = successor, lost_id, recipient_id
         self.groups: set[tuple[str, int, tuple[str, ...]]] = set()

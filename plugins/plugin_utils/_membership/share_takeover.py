@@ -40,7 +40,9 @@ def run(task: ControllerTask) -> dict:
 
 def _take_over(task: ControllerTask) -> dict:
     if (task.params["predecessor"] is None) == (task.params["group"] is None):
-        raise OptionError("name predecessor, whose place you take, or group, which gets new shares")
+        raise OptionError(
+            "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
+        )
     own_id = task.call("identify").relay["agent_id"]
     take = _take_for_group if task.params["group"] else _take_from_predecessor
     return {**take(task, own_id), "agent_id": own_id}
@@ -52,7 +54,7 @@ def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
     outcomes = [outcome for agent_id in sorted(leaving) if (outcome := _take_from(task, own_id, agent_id))]
     if not outcomes:
         raise ObjectNotFound(
-            f"{name!r} has handed nothing to this agent (agent ID {own_id}): "
+            f"{name!r} has not handed over any shares to this agent (agent ID {own_id}): "
             f"{missing_steps.explain_nothing_handed(task.vault, members.names, name, leaving, own_id)}"
         )
     results = [row for rows, dummy in outcomes for row in rows]
@@ -147,8 +149,8 @@ def _take_for_group(task: ControllerTask, own_id: str) -> dict:
             results += _take_new_shares(task, inbox, some)
     if not groups:
         raise ObjectNotFound(
-            f"nobody has made new shares of the group {name!r} for this agent (agent ID {own_id}). That takes the "
-            "playbook reshare on the recipient's machine, with the certificates of this agent"
+            f"the group {name!r} has no new shares for this agent (agent ID {own_id}). The recipient must run the "
+            "playbook reshare with this agent's certificates"
         )
     awaited = group_takeover.find_awaited(task.vault, own_id, groups, places, old_ids)
     return {**_conclude_group(task, results, groups.values(), awaited["awaited"]), **awaited}

@@ -49,11 +49,11 @@ def run(task: ControllerTask) -> dict:
     """
     request_id, keys = task.params["request_id"], task.params["keys"]
     if (request_id is None) == (keys is None):
-        raise OptionError("keys: give the keys, or request_id for those of a recovery request")
+        raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
     if request_id is None:
         return _fail_if_wanted(task, dict(task.call(None).raw))
     if task.vault is None or task.params["seal"] is None:
-        raise OptionError("request_id: it needs vault, and seal with the folder for all that is decrypted")
+        raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
     return _fail_if_wanted(task, _decrypt_requested(task, request_id))
 
 
@@ -66,7 +66,7 @@ def _fail_if_wanted(task: ControllerTask, result: dict) -> dict:
     source, first = next((row["src"], failure) for row in result["results"] for failure in row["failures"])
     place = f"{source}, {first['item']}" if first["item"] else source
     reason = first["detail"] if first["detail"].startswith(source) else f"{place}: {first['detail']}"
-    message = f"{failed} of {items} items were not decrypted; the first: {reason}. All are in results"
+    message = f"{failed} of {items} items were not decrypted; the first: {reason}. See results for all of them"
     return {**result, "failed": True, "error_class": DataError.__name__, "msg": message}
 
 
@@ -105,14 +105,14 @@ def _compare_with_log(vault: Vault, request_id: str, outcome: dict) -> list[str]
     if logged is None and outcome["other_signer"]:
         raise StateError(
             f"the summary is signed by another requester's key ({outcome['other_signer'][:16]}...), and the event "
-            "log does not name it: give that key and its certificate, or make a new request"
+            "log does not record it; specify that key and its certificate, or create a new request"
         )
     if logged is None:
-        return [] if outcome["unclosed"] else [f"the event log has no event of summary {outcome['summary']}"]
+        return [] if outcome["unclosed"] else [f"the event log has no event for summary {outcome['summary']}"]
     if logged != outcome["summary"]:
         raise StateError(
-            f"the folder's summary is not the one of the event log: it was sealed as {logged}, and summary.json is "
-            f"{outcome['summary']}; another one was written since. To decrypt anew, make a new request"
+            f"the directory's summary does not match the event log: it was sealed as {logged}, but summary.json is "
+            f"{outcome['summary']}, so it has been replaced. To decrypt again, create a new request"
         )
     return []
 
@@ -151,7 +151,7 @@ def _check(task: ControllerTask, outcome: Any) -> dict:
     if outcome["other_signer"]:
         check_digest(outcome["other_signer"])
     if outcome["failed"] < 0:
-        raise FormatError("the host's reply: fewer than none failed")
+        raise FormatError("the host's reply: the number of failed items is negative")
     if not task.check_mode:
         check_digest(outcome["summary"])
     return outcome

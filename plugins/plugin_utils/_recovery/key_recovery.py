@@ -52,7 +52,7 @@ def run(task: ControllerTask) -> dict:
         task.call("close", keys=items)
     former = approving_agents.warn_of_former(task.vault, reply.results, known)
     former += [
-        f"key {key_id[:16]}... is banned as compromised: decrypt old data with it, and remove it again"
+        f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         for key_id in sorted(bans.find(task.vault, key_ids))
     ]
     result = add_warnings(reply.raw, [*former, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
@@ -117,7 +117,7 @@ def _make_items(task: ControllerTask, request_id: str) -> list[dict]:
     """
     items, into = list(task.params["keys"] or []), task.params["into"]
     if task.params["keys"] is None and into is None:
-        raise OptionError("keys: is missing; name the keys and their places, or give into with a folder for all")
+        raise OptionError("keys: is missing; list the keys and their paths, or set into to a directory for all of them")
     if into is None:
         return items
     with task.log.refusals_recorded("recover", []):
@@ -153,6 +153,6 @@ def _require_all_back(task: ControllerTask, rows: Sequence[dict], result: dict) 
     refused = [row for row in rows if row.get("refusal")]
     if refused:
         reasons = "; ".join(str(row["refusal"]["message"]) for row in refused)
-        message = f"{len(refused)} of {len(rows)} keys did not come back, the others did: {reasons}"
+        message = f"{len(refused)} of {len(rows)} keys were not recovered (any others were): {reasons}"
         with task.log.refusals_recorded("recover", [row["key_id"] for row in refused]):
             raise HostFailed({**result, "failed": True, "msg": message, "error_class": refused[0]["refusal"]["class"]})

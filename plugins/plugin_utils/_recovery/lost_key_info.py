@@ -100,7 +100,9 @@ def _write_text(row: dict, host: str, expected: places.Expected) -> str:
     """What there is to know before somebody asks for the key, and what is in the way."""
     if row["state"] == "unknown":
         nearest = suggest(row["key"], expected)
-        return f"{row['key']}: the vault has no key that {host} archived from there{nearest}; see key_archive_info"
+        return (
+            f"{row['key']}: the vault has no key that {host} archived from this location{nearest}; see key_archive_info"
+        )
     if row["first_archived"] is None:
         return f"{row['key']}: key {row['key_id']} was archived, but this vault has no record of it; check keyops_vault"
     certified = "".join(
@@ -113,11 +115,15 @@ def _write_text(row: dict, host: str, expected: places.Expected) -> str:
     key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified or ', no certificate'}"
     ways = {
         "lost": f"is lost: {key}",
-        "sound": f"lies there already, whole: {key}",
-        "other": f"another key lies there, and would stay; move it away to get back the archived one: {key}",
-        "unreadable": f"cannot be read ({row['problem']}); move it away to get back the archived one: {key}",
+        "sound": f"is already present and intact: {key}",
+        "other": f"holds a different key, which is never overwritten; move it away to recover the archived key: {key}",
+        "unreadable": f"cannot be read ({row['problem']}); move it away to recover the archived key: {key}",
     }
-    earlier = f". This host archived other keys from there, too: {', '.join(row['earlier'])}" if row["earlier"] else ""
+    earlier = (
+        f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
+        if row["earlier"]
+        else ""
+    )
     return f"{row['key']}: {ways[row['state']]}{earlier}"
 
 

@@ -76,7 +76,7 @@ def run(task: ControllerTask) -> dict:
         items = [{"key_id": key_id, "key": None, "pin": None} for key_id in key_ids]
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
     if not key_ids:
-        raise OptionError("keys: there is nothing to ask for; the vault has no archive of what was named")
+        raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
     with task.log.refusals_recorded("request", key_ids):
         state = host_states.require_in_service(task.vault, task.host)
         known = known or _read(task.vault, key_ids, records.walk(task.vault, key_ids))
@@ -119,12 +119,12 @@ def choose_keys(
     """
     if not history.revisions:
         raise ObjectNotFound(history.explain_unknown(key_owner))
-    left_out = [f"key {key_id} is frozen and was not asked for: {frozen[key_id]}" for key_id in sorted(frozen)]
+    left_out = [f"key {key_id} is frozen and was not requested: {frozen[key_id]}" for key_id in sorted(frozen)]
     left_out += [f"key {key_id} was destroyed by a decision of its agents" for key_id in sorted(destroyed)]
     named, more = history.unknown[:_MOST_UNKNOWN], len(history.unknown) - _MOST_UNKNOWN
-    left_out += [f"key {key_id} has no sound record, and nobody knows whose it is" for key_id in named]
+    left_out += [f"key {key_id} has no valid record, so its owner is unknown" for key_id in named]
     if more > 0:
-        left_out.append(f"{more} more have none either: see key_archive_info")
+        left_out.append(f"{more} more keys have no valid record; see key_archive_info")
     chosen = [key_id for key_id in history.revisions if key_id not in frozen and key_id not in destroyed]
     if not chosen:
         raise FrozenRefused("; ".join(left_out))
@@ -140,7 +140,7 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
     key_ids = list(key_ids)
     for key_id in key_ids:
         if key_id in known.frozen:
-            raise FrozenRefused(f"key {key_id} is frozen: {known.frozen[key_id]}. Ask for the others without it")
+            raise FrozenRefused(f"key {key_id} is frozen: {known.frozen[key_id]}. Request the other keys without it")
     for key_id in key_ids:
         owners = owners_of(known.revisions[key_id])
         if not owners:
@@ -148,7 +148,7 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
         if key_owner not in owners:
             raise RecordMismatch(
                 f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
-                f"{suggest_alike(key_owner, owners)}. Correct keyops_key_owner, or give keyops_former_host if the "
+                f"{suggest_alike(key_owner, owners)}. Correct keyops_key_owner, or set keyops_former_host if the "
                 "host was renamed"
             )
 

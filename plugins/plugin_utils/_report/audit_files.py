@@ -61,7 +61,7 @@ def require_absolute(path: str, option: str) -> str:
         OptionError: unless it is an absolute path.
     """
     if not os.path.isabs(path):
-        raise OptionError(f"{option}: give an absolute path on the controller")
+        raise OptionError(f"{option}: must be an absolute path on the controller")
     return os.path.normpath(path)
 
 
@@ -71,7 +71,7 @@ def read_outcome(folder: str) -> dict | None:
     Raises:
         FileError: the file cannot be read, or is no outcome.
     """
-    return _read(f"{folder}/{OUTCOME}", _read_outcome, "run the audit again, which writes it anew", _OUTCOME_LIMIT)
+    return _read(f"{folder}/{OUTCOME}", _read_outcome, "run the audit again, which rewrites it", _OUTCOME_LIMIT)
 
 
 def read_heads(folder: str) -> KeptHeads:
@@ -81,8 +81,8 @@ def read_heads(folder: str) -> KeptHeads:
         FileError: the file cannot be read, or holds no head.
     """
     remedy = (
-        "restore it from a backup, or give the head of an earlier audit.json (vault.head) in keyops_expected_heads and "
-        "remove the file; without any head this audit could not tell whether the event log went back"
+        "restore it from a backup, or add the head from an earlier audit.json (vault.head) to keyops_expected_heads "
+        "and remove the file; without a head, the audit cannot detect a rollback of the event log"
     )
     return _read(f"{folder}/{HEAD}", _read_heads, remedy) or KeptHeads(None)
 
@@ -100,7 +100,7 @@ def read_history(folder: str) -> list[dict]:
         return []
     except OSError as error:
         raise FileError(f"{past}: {error.strerror}; find out who changed its mode or owner") from error
-    remedy = "restore it from a backup, or remove it: the page's chart then lacks that audit"
+    remedy = "restore it from a backup, or remove it, which omits that audit from the report's chart"
     audits = [_read(f"{past}/{name}", _read_summary, remedy) for name in names]
     return [audit for audit in audits if audit is not None]
 
@@ -185,7 +185,7 @@ def make_folder(path: str) -> None:
         if os.stat(path).st_mode & 0o777 != 0o700:
             os.chmod(path, 0o700)
     except OSError as error:
-        raise FileError(f"{path}: its mode cannot be set to 0700 ({error.strerror}); use another folder") from error
+        raise FileError(f"{path}: its mode cannot be set to 0700 ({error.strerror}); use another directory") from error
 
 
 def list_differing(files: Sequence[NewFile]) -> list[NewFile]:
@@ -233,8 +233,10 @@ def _read(path: str, form: Callable[[Any], _Read], remedy: str, limit: int = _SM
         del existing  # otherwise a large outcome is there twice, beside what is made of it
         return form(_parse_json(text))
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError, FormatError) as error:
-        fault = "it is no JSON" if isinstance(error, ValueError) else "its JSON is not what an audit writes"
-        raise FileError(f"{path}: this is not the file that an audit kept there ({fault}); {remedy}") from error
+        fault = "it is not valid JSON" if isinstance(error, ValueError) else "its JSON is not what an audit writes"
+        raise FileError(
+            f"{path}: this file from an earlier audit is damaged or was replaced ({fault}); {remedy}"
+        ) from error
 
 
 def _parse_json(text: str) -> Any:
@@ -249,7 +251,7 @@ def _parse_json(text: str) -> Any:
 
 def _read_outcome(value: Any) -> dict:
     if value["format"] != FORMAT:
-        raise FormatError("another format")
+        raise FormatError("unsupported format")
     value["summary"]["findings"].items()
     return dict(value)
 
@@ -261,7 +263,7 @@ def _read_heads(value: Any) -> KeptHeads:
 def _read_head(value: Any) -> Head:
     number = value["number"]
     if not isinstance(number, int) or isinstance(number, bool) or number < 0:
-        raise FormatError("no number")
+        raise FormatError("not a number")
     return Head(number, check_digest(value["digest"]))
 
 
@@ -269,5 +271,5 @@ def _read_summary(value: Any) -> dict:
     times.parse(value["time"])
     counts = value["summary"]["findings"].values()
     if not all(isinstance(count, int) for count in counts):
-        raise FormatError("no numbers")
+        raise FormatError("not numbers")
     return dict(value)

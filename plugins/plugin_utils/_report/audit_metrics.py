@@ -32,13 +32,13 @@ def _write_lines(audit: Mapping) -> Iterator[str]:
         "Findings that are not accepted, by kind.",
         [({"id": kind.id, "slug": kind.slug}, by_id.get(kind.id, 0)) for kind in finding_kinds.KINDS],
     )
-    yield from _write_gauge("accepted_findings", "Findings that somebody has accepted.", [({}, summary["accepted"])])
+    yield from _write_gauge("accepted_findings", "Accepted findings.", [({}, summary["accepted"])])
     yield from _write_gauge(
         "key_places",
-        "Places of private keys.",
+        "Locations of private keys.",
         [({"usage": usage, "algorithm": algorithm}, count) for (usage, algorithm), count in sorted(keys.items())],
     )
-    yield from _write_gauge("hosts", "Hosts that were to be audited.", [({}, summary["hosts"])])
+    yield from _write_gauge("hosts", "Hosts in the scope of the audit.", [({}, summary["hosts"])])
     yield from _write_gauge("hosts_audited", "Hosts that were audited.", [({}, summary["hosts_audited"])])
     yield from _write_gauge(
         "encryption_keys", "Distinct encryption keys on the hosts.", [({}, summary["encryption_keys"])]
@@ -48,7 +48,7 @@ def _write_lines(audit: Mapping) -> Iterator[str]:
             "archived_keys", "Encryption keys on the hosts that are archived.", [({}, summary["archived"])]
         )
     yield from _write_states(audit)
-    yield from _write_gauge("time_seconds", "When the audit was.", [({}, times.parse(audit["time"]).timestamp())])
+    yield from _write_gauge("time_seconds", "Time of the audit.", [({}, times.parse(audit["time"]).timestamp())])
 
 
 def _write_states(audit: Mapping) -> Iterator[str]:
@@ -60,7 +60,7 @@ def _write_states(audit: Mapping) -> Iterator[str]:
         )
     if audit.get("status"):
         samples = [({"state": state}, count) for state, count in audit["status"]["counts"].items()]
-        yield from _write_gauge("recoverability", "Archived keys; at_risk is a part of recoverable.", samples)
+        yield from _write_gauge("recoverability", "Archived keys; at_risk is a subset of recoverable.", samples)
 
 
 def _write_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:

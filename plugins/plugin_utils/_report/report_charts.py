@@ -121,12 +121,12 @@ def _draw_usages(keys: Sequence[Mapping]) -> Chart | None:
     return Chart(
         name="usages",
         title="Keys by usage and algorithm",
-        summary=f"Places of private keys: {totals}.",
+        summary=f"Key locations by usage: {totals}.",
         height=len(usages) * _ROW + 6.0,
         boxes=tuple(boxes),
         texts=tuple(texts),
         legend=tuple(legend),
-        columns=("Usage", "Algorithm", "Places"),
+        columns=("Usage", "Algorithm", "Locations"),
         rows=tuple(rows),
     )
 
@@ -146,12 +146,12 @@ def _archive(audit: Mapping) -> Chart | None:
         if count:
             boxes.append(Box(x, 6, width, 40, style, f"{name}: {count}"))
         x += width
-    texts.append(Text(0, 74, f"{archived / needed:.0%} of {needed} encryption keys are archived"))
+    texts.append(Text(0, 74, f"{archived / needed:.0%} archived"))
     rows = tuple((name, str(count)) for name, count, dummy in parts)
     return Chart(
         name="archive",
         title="Archive coverage",
-        summary=f"{archived} of {needed} encryption keys are archived.",
+        summary=f"Encryption keys on the hosts that are archived: {archived} of {needed}.",
         height=84.0,
         boxes=tuple(boxes),
         texts=tuple(texts),
@@ -175,7 +175,7 @@ def _draw_ages(keys: Sequence[Mapping]) -> Chart | None:
     rows = tuple((name, str(counted[name])) for name in _SHARES)
     return _draw_columns(
         *("ages", "Age against cryptoperiod", summary, _SHARES, columns),
-        *((("c0", "within"), ("bad", "past it")), ("Part of the cryptoperiod", "Places"), rows),
+        *((("c0", "within"), ("bad", "past it")), ("Part of the cryptoperiod", "Locations"), rows),
     )
 
 
@@ -193,7 +193,7 @@ def _draw_over_time(history: Sequence[Mapping]) -> Chart | None:
     first, last = (sum(audit["summary"]["findings"].values()) for audit in (past[0], past[-1]))
     summary = f"{len(past)} audits: from {first} findings on {names[0]} to {last} on {names[-1]}."
     parts = sum("limit" in audit for audit in past)
-    summary += f" {parts} of them saw a part of the fleet (--limit)." if parts else ""
+    summary += f" {parts} of them covered only part of the fleet (--limit)." if parts else ""
     shown = [names[0], *([""] * (len(names) - 2)), names[-1]]
     legend = tuple((severity, severity) for severity in reversed(SEVERITIES))
     return _draw_columns(

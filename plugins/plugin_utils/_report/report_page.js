@@ -26,7 +26,7 @@
     const select = document.createElement("select");
     label.className = "sorter";
     label.append("Sort by ", select);
-    select.append(new Option("as it stands", ""));
+    select.append(new Option("default order", ""));
     names.forEach((name, number) => {
       for (const way of ["ascending", "descending"]) select.append(new Option(`${name}, ${way}`, `${number} ${way}`));
     });

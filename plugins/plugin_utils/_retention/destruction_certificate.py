@@ -36,7 +36,9 @@ def check_path(path: str, decision_id: str) -> None:
     if not os.access(os.path.dirname(path), os.W_OK | os.X_OK):
         raise OptionError(f"certificate: the directory of {path} is missing or not writable")
     if os.path.exists(path) and not any(each.decision_id == decision_id for each in _read_existing(path)):
-        raise OptionError(f"certificate: {path} exists and is about something else; name another file")
+        raise OptionError(
+            f"certificate: {path} exists and is not the certificate of this decision; choose another path"
+        )
 
 
 def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[dict]) -> Destruction | None:

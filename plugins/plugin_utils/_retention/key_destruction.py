@@ -49,7 +49,9 @@ def run(task: ControllerTask) -> dict:
     decision = decisions.read(task.vault, decision_id)
     purpose = task.params["purpose"]
     if decision.purpose != purpose:
-        raise OptionError(f"decision_id: this decision is about {decision.purpose}, and purpose is {purpose}")
+        raise OptionError(
+            f"decision_id: the purpose of this decision is {decision.purpose}, but the option purpose is {purpose}"
+        )
     _require_current(task)
     pages = _choose_targets(task.vault, decision_id, decision)
     path = task.params["certificate"]
@@ -72,7 +74,7 @@ def run(task: ControllerTask) -> dict:
 def _prepare_certificate(params: Mapping) -> Any:
     """The signing key. Raises OptionError, before anything is destroyed, if the certificate could not be written."""
     if not params["signing_key"] or not os.path.isabs(params["certificate"]):
-        raise OptionError("certificate: is an absolute path, and needs a signing_key")
+        raise OptionError("certificate: must be an absolute path, and requires signing_key")
     destruction_certificate.check_path(params["certificate"], params["decision_id"])
     return read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
 

@@ -61,14 +61,14 @@ def _look_for_destroyers(task: ControllerTask, key_ids: Sequence[str]) -> None:
     if late:
         text = f"{len(late)} of {len(key_ids)} keys were being destroyed when the hold came: {', '.join(late[:5])}"
         task.log.write("hold", "failed", [(key_id, "being destroyed") for key_id in late], text)
-        raise DestroyedRefused(f"{text}. It keeps what is left of them; run the audit to see what that is")
+        raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; run the audit for details")
 
 
 def _lift(task: ControllerTask) -> dict:
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)
     if decision.purpose != "lift_hold":
-        raise OptionError(f"decision_id: this decision is about {decision.purpose}, not about lifting holds")
+        raise OptionError(f"decision_id: the purpose of this decision is {decision.purpose}, not lift_hold")
     results = []
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
@@ -77,7 +77,8 @@ def _lift(task: ControllerTask) -> dict:
         for target in (target for target in page if target.key_id in held):
             if len(series[target.key_id]) != target.holds:
                 raise QuorumNotReached(
-                    f"key {target.key_id[:16]}... has got a hold since the agents were asked; ask for a new decision"
+                    f"key {target.key_id[:16]}... was placed on hold after the agents were asked; ask for a new "
+                    "decision"
                 )
             if not decisions.is_decided(poll, present[target.key_id]):
                 missing = decisions.describe_missing(poll, present[target.key_id])

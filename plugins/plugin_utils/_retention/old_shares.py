@@ -93,16 +93,14 @@ class OldShares:
             row for page in decisions.read_targets(self._vault, self._decision) for row in self._judge(page, coverage)
         ]
         warnings = [
-            f"old shares stay, because {name!r}, who has taken shares over in their place, has not proven in "
-            f"{agent_proofs.LASTING.days} days that its keys open shares: have it run the playbook prove, then "
-            "repeat this"
+            f"old shares are kept because the successor {name!r} has not proven in the last "
+            f"{agent_proofs.LASTING.days} days that their keys decrypt shares; have them run the playbook prove, then "
+            "try again"
             for name in sorted(self.unproven)
         ]
         if self.silent:
             names = ", ".join(sorted(self.silent))
-            warnings.append(
-                f"old shares stay, because who has their places now has not approved this decision: {names}"
-            )
+            warnings.append(f"old shares are kept because these successors have not approved this decision: {names}")
         steps = [
             f"{', '.join(sorted(names))} must run the playbook {playbook}"
             for names, playbook in ((self.absent, "approve_decision"), (self.unproven, "prove"))

@@ -36,7 +36,8 @@ def run(task: ControllerTask) -> dict:
         raise MissingLibrary(warnings[0])
     if not recipients:
         raise OptionError(
-            "recovery_groups: no agent has a post_quantum_certificate; have them enrol again, and put it into the group"
+            "recovery_groups: no agent has a post_quantum_certificate; have the agents enrol again, and add their new "
+            "certificates to the group"
         )
     if not task.check_mode:
         event_log.require_open(task.vault)
@@ -54,7 +55,7 @@ def run(task: ControllerTask) -> dict:
         detail = f"{added.total()} shares have got their post-quantum layer"
         task.log.write("protect", "success", detail=detail)
     if without := sorted(name for agent_id, name in names.items() if agent_id not in recipients):
-        warnings = [f"no layer for {', '.join(without)}: recovery_groups has no post_quantum_certificate of them"]
+        warnings = [f"no layer for {', '.join(without)}: recovery_groups has no post_quantum_certificate for them"]
     agents = [{"name": names[agent_id], "agent_id": agent_id, "added": added[agent_id]} for agent_id in recipients]
     return {
         "changed": bool(added),

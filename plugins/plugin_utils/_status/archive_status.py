@@ -81,8 +81,8 @@ def _write(path: str, status: dict, check_mode: bool) -> None:
     except FileNotFoundError:
         is_free = True
     except OSError as error:
-        raise OptionError(f"dest: {path}: {error.strerror}; name a file that can be written") from error
+        raise OptionError(f"dest: {path}: {error.strerror}; choose a writable path") from error
     if not is_free:
-        raise OptionError(f"dest: {path} exists and is not a status file; name another file")
+        raise OptionError(f"dest: {path} exists and is not a status file; choose another path")
     if not check_mode:
         _files.replace_all([NewFile(path, json.dumps(status).encode() + b"\n", 0o600)])

@@ -85,7 +85,7 @@ def explain_risk(route: Route, risk: str) -> str:
     group = route.group
     if risk == assessment.NO_MARGIN:
         return f"group {group.name} cannot lose any of {', '.join(agent.name for agent in route.holders)}"
-    return f"group {group.name} needs {group.threshold} agents, and has current proofs of {len(route.proven)}"
+    return f"group {group.name} needs {group.threshold} agents with a current proof and has {len(route.proven)}"
 
 
 def explain_deposit(states: Mapping[str, int]) -> str:

@@ -27,7 +27,7 @@ def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> lis
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
     steps = [*_for_keys(survey), *_for_approvals(status), *_for_agents(status), *_for_deposits(status)]
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
-        steps.append(("Test a whole recovery with the real agents.", "drill", "keyops_host=HOST"))
+        steps.append(("Test a complete recovery with the real agents.", "drill", "keyops_host=HOST"))
     return [
         {"text": text, "command": _write_command(inventory, *call) if call else None}
         for text, *call in dict.fromkeys(steps)

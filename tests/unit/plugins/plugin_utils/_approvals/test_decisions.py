@@ -158,7 +158,7 @@ def test_a_decision_is_carried_out_for_its_purpose_only(archive):
     decision_id = archive.ask("destroy")
     archive.approve(decision_id, *archive.scene.agents)
     for check_mode in (True, False):
-        with pytest.raises(OptionError, match="about destroy, and purpose is protect"):
+        with pytest.raises(OptionError, match="is destroy, but the option purpose is protect"):
             archive.office.run("key_destruction", check_mode, decision_id=decision_id, purpose="protect")
     assert archive.destroy(decision_id) == ["destroyed", "destroyed"]
 
@@ -272,7 +272,7 @@ def test_old_shares_go_when_their_agents_have_opened_the_new_ones(archive):
     with open_vault({"backend": "sqlite", "path": str(archive.scene.vault_path)}, True) as vault:
         assert len(vault.exists(vault.list("shares/"))) == 2 and len(vault.exists(vault.list("layered/"))) == 4
         assert not vault_facts.read_vault(vault, ()).findings
-    with pytest.raises(ObjectNotFound, match="protected already"):
+    with pytest.raises(ObjectNotFound, match="already protected"):
         archive.ask("protect", key_owner=None)
     (archive.host.folder / "a.key").unlink()
     request_id = archive.scene.ask(archive.host, archive.key_ids[:1])
@@ -322,7 +322,7 @@ def test_a_certificate_says_what_was_destroyed_and_where_copies_may_be(archive):
     folder = archive.scene.folder
     options = {"certificate": str(folder / "destroyed.json"), "signing_key": str(folder / "office.key")}
     (folder / "destroyed.json").write_text("something else")
-    with pytest.raises(OptionError, match="name another file"):
+    with pytest.raises(OptionError, match="choose another path"):
         archive.office.run("key_destruction", decision_id=decision_id, **options)
     (folder / "destroyed.json").unlink()
     envelopes = set()

@@ -134,7 +134,7 @@ def test_a_request_from_an_old_library_says_what_the_agents_will_release(scene, 
     asked = host.run(
         "recovery_request", keys=[{"key_id": key_id}], key_owner="mail1", reason="a test", **scene.requester(host)
     )
-    assert "without the layer" in asked["warnings"][0]
+    assert "without the post-quantum layer" in asked["warnings"][0]
 
 
 @pytest.mark.usefixtures("old_library")

@@ -76,7 +76,7 @@ def test_nothing_is_accepted_for_longer_than_a_year():
         == last
     )
     for late in (last + datetime.timedelta(days=1), datetime.date.max):
-        with pytest.raises(OptionError, match="longer than a year"):
+        with pytest.raises(OptionError, match="at most one year"):
             accepted_findings.read_acceptances([{**_ITEM, "host": "h", "expires": late.isoformat()}], _TODAY)
 
 

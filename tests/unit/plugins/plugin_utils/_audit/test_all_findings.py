@@ -256,7 +256,7 @@ def test_every_certificate_of_a_configured_agent_is_watched(audit, vault, member
     stranded, row = result["audit"]["findings"]
     assert stranded["id"] == "KL038", "eve has no share of the archived key"
     assert (row["id"], row["place"], row["severity"]) == ("KL016", "eve", "medium")
-    assert row["detail"].startswith(f"The {what} certificate of the agent eve ends on")
+    assert row["detail"].startswith(f"The {what} certificate of the agent eve expires on")
     assert ("enrol" in row["remedy"]) == (what == "post-quantum")
 
 

@@ -135,7 +135,7 @@ def test_everything_is_in_the_files_and_the_result_is_short(audit, folder) -> No
     result = audit(hosts, outcome_dir=str(folder), limit="web*")
     kept = json.loads((folder / "audit.json").read_text())
     assert len(kept["findings"]) == 150 and len(result["audit"]["findings"]) == 100 and result["changed"]
-    assert kept["limit"] == "web*" and kept["notes"][-1] == "hosts beside those of --limit web*"
+    assert kept["limit"] == "web*" and kept["notes"][-1] == "hosts outside --limit web*"
     (past,) = (folder / "history").iterdir()
     assert set(json.loads(past.read_text())) == {"time", "summary", "limit"}
     assert {path.stat().st_mode & 0o777 for path in folder.rglob("*") if path.is_file()} == {0o600}
@@ -159,7 +159,7 @@ def test_everything_is_in_the_files_and_the_result_is_short(audit, folder) -> No
 def test_a_broken_head_stops_the_audit_and_says_what_to_do(keep, folder, broken: str) -> None:
     folder.mkdir()
     (folder / "head.json").write_text(broken)
-    with pytest.raises(FileError, match=r"/head\.json: this is not the file .* restore it from a backup, or give"):
+    with pytest.raises(FileError, match=r"/head\.json: .* damaged or was replaced .* restore it from a backup, or add"):
         keep()
     assert (folder / "head.json").read_text() == broken and not (folder / "audit.json").exists()
 
@@ -172,7 +172,7 @@ def test_a_link_is_no_kept_head(keep, folder) -> None:
 
 
 def test_a_path_that_is_not_absolute_is_refused(audit) -> None:
-    with pytest.raises(OptionError, match="outcome_dir: give an absolute path"):
+    with pytest.raises(OptionError, match="outcome_dir: must be an absolute path"):
         audit({"web1": made.Host()}, outcome_dir="None/audits")
 
 
@@ -229,7 +229,7 @@ def test_the_report_holds_repeated_strings_once(audit, folder) -> None:
 def test_a_broken_file_of_the_past_is_named(keep, folder, broken: str) -> None:
     keep()
     (folder / "history" / "old.json").write_text(broken)
-    with pytest.raises(FileError, match=r"history/old\.json: this is not the file .*remove it: the page's chart"):
+    with pytest.raises(FileError, match=r"history/old\.json: .* damaged or was replaced .*remove it, which omits"):
         _report(folder)
     assert not (folder / "report.html").exists()
 

@@ -124,7 +124,7 @@ def test_keys_that_are_not_in_the_deposit(escrow):
     escrow.scene.archive(other)
     written = escrow.write()
     assert written["key_count"] == 1
-    assert "cannot open 1 keys" in written["warnings"][0] and "www1:" in written["warnings"][0]
+    assert "cannot decrypt 1 keys" in written["warnings"][0] and "www1:" in written["warnings"][0]
 
 
 def test_a_changed_deposit_gets_no_receipt(escrow):

@@ -37,7 +37,7 @@ def test_each_state_of_a_new_group(office):
     assert office.complete(group, check_mode=True)["failed"]
     old[2].reshare(office.path, group, old[2], berta)
     carl.take_new_share(office.path)
-    assert "dora must run take_over, and then berta is to prove them" in read_remedy(office.complete(group))
+    assert "dora must run take_over, and then berta must verify the shares" in read_remedy(office.complete(group))
     berta.take_new_share(office.path)
     remedy = read_remedy(office.complete(group))
     assert "dora must run take_over" in remedy and "berta" not in remedy
@@ -66,7 +66,7 @@ def test_each_state_of_a_handover(office):
     assert "agent-1 has not run hand_over" in remedy and "replace_agent" in remedy
     case.leaving.hand_over(office.path, case.berta)
     assert "berta must run take_over with keyops_predecessor=agent-1" in read_remedy(case.complete())
-    assert "The successor is berta, whom recovery_groups does not have" in read_remedy(case.complete(stranger))
+    assert "The successor is berta, who is not in recovery_groups" in read_remedy(case.complete(stranger))
     case.berta.take_over(office.path, case.leaving)
     assert "failed" not in case.complete()
 

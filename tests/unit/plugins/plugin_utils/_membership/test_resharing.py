@@ -218,5 +218,5 @@ def test_bad_options(office):
         office.complete({**office.group(new, 2), "name": "another"})
     with pytest.raises(AgentUnknown):
         old[0]._run("share_repair", office.path, recipient="nobody", prover="berta", new_group=office.group(new, 2))
-    with pytest.raises(OptionError, match="name agent"):
+    with pytest.raises(OptionError, match="specify either agent"):
         office.scene.machine("controller").run("handover_completion", recovery_groups=office.scene.groups())

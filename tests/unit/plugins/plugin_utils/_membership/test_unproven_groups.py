@@ -28,7 +28,8 @@ def test_the_audit_says_what_is_not_proven(office):
     assert not find(), "there are no new shares yet"
     old[2].reshare(office.path, group, old[2], new[0])
     (finding,) = find()
-    assert "2 keys are to be opened by 2 of 2 agents" in finding.detail and "berta is to prove them" in finding.detail
+    assert "2 keys are being reshared to 2 of 2 agents" in finding.detail
+    assert "berta must verify the shares" in finding.detail
     for agent in reversed(new):
         agent.take_new_share(office.path)
     assert find(), "no record has the new group yet"
@@ -51,7 +52,7 @@ def test_it_says_who_has_not_taken_over(office):
     assert "dora must run take_over" in finding.detail and "berta" not in finding.detail
     assert dora.take_new_share(office.path)["awaited"] == []
     (finding,) = office.find_unproven()
-    assert "complete_handover is missing" in finding.detail
+    assert "complete_handover has not been run" in finding.detail
     office.complete(group)
     assert not office.find_unproven()
 
@@ -82,7 +83,7 @@ def test_a_group_that_gets_its_former_agents_back_is_unproven_until_then(office,
     for agent in second:
         agent.reshare(office.path, group, second[1], first[0])
     (finding,) = office.find_unproven()
-    assert "2 keys are to be opened by 3 of 5 agents" in finding.detail
+    assert "2 keys are being reshared to 3 of 5 agents" in finding.detail
     for agent in reversed(first):
         agent.take_new_share(office.path)
     office.complete(group)

@@ -325,7 +325,7 @@ def test_a_folder_outlives_the_key_that_sealed_it(case: Case, monkeypatch: pytes
         case.recover(request_id)
     requester.write_bytes(old[0])
     requester.with_suffix(".pem").write_bytes(old[1])
-    assert "no event of summary" in case.recover(request_id)["warnings"][0]
+    assert "no event for summary" in case.recover(request_id)["warnings"][0]
 
 
 @pytest.mark.parametrize("how", ["written", "replaced", "mail"])

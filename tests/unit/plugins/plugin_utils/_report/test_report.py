@@ -101,7 +101,7 @@ def test_charts_count_what_is_there(outcome) -> None:
     assert "--limit" not in repr(drawn["history"])
     part = [*outcome[1][:-1], {**outcome[1][-1], "limit": "web1"}]
     (marked,) = (chart for chart in draw_charts(outcome[0], part) if chart.name == "history")
-    assert "1 of them saw a part of the fleet" in marked.summary and marked.rows[-1][0].endswith(" (--limit)")
+    assert "1 of them covered only part of the fleet" in marked.summary and marked.rows[-1][0].endswith(" (--limit)")
     empty = {"keys": [], "summary": {"encryption_keys": 0, "archived": None}}
     assert draw_charts(empty, outcome[1][:1]) == []
 

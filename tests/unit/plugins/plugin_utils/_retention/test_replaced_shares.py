@@ -41,7 +41,7 @@ def test_old_shares_of_those_who_left_go_and_the_keys_come_back(office):
     result = office.destroy(decision_id)
     assert states(result) == ["protected"] * 2 and not result["warnings"]
     assert not office.list_plain(*office.former) and office.audit() == ([], set())
-    with pytest.raises(ObjectNotFound, match="protected already"):
+    with pytest.raises(ObjectNotFound, match="already protected"):
         office.ask()
     deposit(office)
     recover(office, dora, emil)
