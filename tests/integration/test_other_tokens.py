@@ -43,7 +43,7 @@ def opencryptoki(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tokens.St
     with tokens.opencryptoki(tmp_path_factory.mktemp("ock") / "hsm") as store:
         store.pins = tokens.new_pins()
         refused = make(store)
-        assert refused["error_class"] == "WrongPin" and "give that one as old_so_pin" in refused["msg"]
+        assert refused["error_class"] == "WrongPin" and "give that as old_so_pin" in refused["msg"]
         store.pins["old_so_pin"] = "87654321"
         assert make(store)["results"][0]["action"] == "initialized"
         yield store
@@ -170,11 +170,11 @@ def test_keys_on_opencryptoki(opencryptoki: tokens.Store, tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("options", "error", "text"),
     [
-        ({}, "AlgorithmError", "makes no keys of the type ec-p256"),
-        ({"algorithm": "x25519"}, "AlgorithmError", "makes no keys of the type x25519"),
-        ({**SIGNING, "algorithm": "ed25519"}, "AlgorithmError", "makes no keys of the type ed25519"),
+        ({}, "AlgorithmError", "cannot generate keys of the type ec-p256"),
+        ({"algorithm": "x25519"}, "AlgorithmError", "cannot generate keys of the type x25519"),
+        ({**SIGNING, "algorithm": "ed25519"}, "AlgorithmError", "cannot generate keys of the type ed25519"),
         # It wraps, and cannot prove to the agents what it wrapped.
-        ({**OPENING, "archive": "required"}, "NotWrappable", "makes no AES-CMAC"),
+        ({**OPENING, "archive": "required"}, "NotWrappable", "cannot compute an AES-CMAC"),
     ],
 )
 def test_what_opencryptoki_cannot_do(
@@ -192,7 +192,7 @@ def test_what_opencryptoki_cannot_do(
 def test_a_tpm_makes_no_key_for_one_use_only(options: dict, tpm: tokens.Store, tmp_path: Path) -> None:
     host = TokenHost(tpm, "ops", tmp_path / "state")
     refused = summarize(host.run(host.key("never", **options)))
-    assert refused[0] == "AlgorithmError" and "choose another, or a token" in refused[1]
+    assert refused[0] == "AlgorithmError" and "choose another algorithm or another token" in refused[1]
     assert not host.seen()
 
 
@@ -252,10 +252,10 @@ def test_a_token_that_is_pulled_away_is_one_clear_error(name: str, label: str, r
     # openCryptoki's library has all that it needs once it is open; a chip that is gone does nothing more.
     assert answer == {"signed": True} if name == "opencryptoki" else answer["error_class"] == "TokenError"
     if name == "tpm":
-        assert "signing with the key 'foreign'" in answer["msg"] and "still there" in answer["msg"]
+        assert "signing with the key 'foreign'" in answer["msg"] and "still connected" in answer["msg"]
     for answer in (look(store), make(store)):
         assert answer["error_class"] == "TokenLibraryError"
-        assert "does not start" in answer["msg"] and "services that it needs" in answer["msg"]
+        assert "failed to initialise" in answer["msg"] and "services that it needs" in answer["msg"]
 
 
 def test_a_library_that_is_gone_is_one_clear_error(tmp_path: Path) -> None:

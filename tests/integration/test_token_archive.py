@@ -158,7 +158,7 @@ def test_it_comes_back_in_another_token(scene, host, archived, tmp_path):
     rows = _recover(host, request_id, places)
     assert {(row["changed"], row["group"], row["record"]) for row in rows} == {(True, "office", 1)}
     problems = {row["key_id"]: row["problems"] for row in rows}
-    assert "does not answer a challenge" in problems.pop(ids["notes"])[0] and not any(problems.values())
+    assert "fails a challenge" in problems.pop(ids["notes"])[0] and not any(problems.values())
     # The old label where none was given, the new one where it was; no one-time key is left.
     listed = host.objects("new")
     assert "mail" in listed and "renamed" in listed and "keyops-request" not in listed
@@ -273,7 +273,7 @@ def test_nss_gives_keys_out_and_takes_none_in(scene, host):
         place = {ids[1]: host.key("from-nss", "spare")}
         request_id = _ask(scene, host, place)
         _approve(scene, host, request_id)
-        with pytest.raises(_errors.OpenError, match="wrapped with aes-kw-pkcs7, does not unwrap in the token"):
+        with pytest.raises(_errors.OpenError, match="wrapped with aes-kw-pkcs7, cannot be unwrapped in the token"):
             _recover(host, request_id, place)
     finally:
         host.machine.name = before
@@ -296,11 +296,11 @@ def test_what_may_not_be_archived_is_refused_by_its_class(scene, host):
     host.tool("--delete-object", "--type", "pubkey", "--id", hidden)
     host.make({**EC, "label": "beside"})
     answer = _archive(scene, host, host.key("beside"))
-    assert answer["changed"] and any("'hidden'" in warning and "may sign" in warning for warning in answer["warnings"])
+    assert answer["changed"] and any("'hidden'" in warning and "can sign" in warning for warning in answer["warnings"])
     assert _refused(scene, host, host.key("signs"))["class"] == "SigningAttributeRefused"
     assert _refused(scene, host, host.key("stays"))["class"] == "NotWrappable"
     curve = _refused(scene, host, host.key("curve"))
-    assert curve["class"] == "NotWrappable" and "does not wrap the key 'curve'" in curve["message"]
+    assert curve["class"] == "NotWrappable" and "cannot wrap the key 'curve'" in curve["message"]
 
 
 @pytest.mark.parametrize(

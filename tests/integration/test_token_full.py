@@ -80,6 +80,6 @@ def test_a_full_token(disk: Path, tmp_path: Path) -> None:
         assert "old" in labels["Private"] and sorted(labels["Private"]) == sorted(labels["Public"]), listed
     assert len(ended[0]) > 0 and ended[-1] == ""
     assert all("writing the" in text and "perhaps it is full" in text for text in ended if text), ended
-    assert any("writing the public half" in text for text in ended) and any("writing the key" in text for text in ended)
+    assert any("writing the public key" in text for text in ended) and any("writing the key" in text for text in ended)
     assert sorted(set(labels["Private"])) == ["agrees", "decrypts", "old"]
     assert all(token_scene.agreed(host, tmp_path, public_key, "new") for public_key in (old, made[0]))

@@ -18,7 +18,7 @@ def test_an_archived_key_may_stay_inside(tmp_path: Path) -> None:
     wanted = host.key("mail", archive="required")
     refused = host.run(wanted)
     assert refused["error_class"] == "KeyExists", refused
-    assert "archive: possible" in refused["msg"] and "no receipt" in refused["msg"]
+    assert "archive: possible" in refused["msg"] and "no archive receipt" in refused["msg"]
     assert not host.run(host.key("mail", archive="possible"))["changed"]
     host.archived(row)
     for check in (True, False):
@@ -33,4 +33,4 @@ def test_a_request_for_a_key_that_has_none_is_told(tmp_path: Path) -> None:
     again = host.run(host.key("bare", **request), host.key("whole", **request))
     assert not again["changed"]
     (warning,) = again["warnings"]
-    assert "object=bare" in warning and "request: none was made" in warning
+    assert "object=bare" in warning and "request: no CSR was created" in warning

@@ -246,7 +246,7 @@ def test_a_token_that_is_pulled_away_in_the_middle_of_a_generation(host: TokenHo
         key_pairs.Draft.keep = pull_away  # type: ignore[method-assign]
         with pytest.raises(TokenError) as caught:
             provide(host, LABELS)
-        assert f"writing the key {LABELS[1]!r}: the token answers" in str(caught.value)
+        assert f"writing the key {LABELS[1]!r}: the token returned" in str(caught.value)
         assert f"object={LABELS[1]}?" in str(caught.value)
 
     in_child(work)
@@ -275,7 +275,7 @@ def test_a_full_disk_below_the_token(small_disk: Path, tmp_path: Path, monkeypat
     def fill() -> None:
         with pytest.raises(KeyopsError) as caught:
             provide(host, labels)
-        assert "the token answers" in str(caught.value)
+        assert "the token returned" in str(caught.value)
 
     in_child(fill)
     for label, kinds in look(host, tmp_path / "seen").items():

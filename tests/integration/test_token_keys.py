@@ -259,8 +259,10 @@ def test_requests_of_keys_on_a_token(soft: TokenHost, tmp_path: Path) -> None:
     others = {"subject": "CN=other", "subject_alt_name": names["subject_alt_name"]}
     message = soft.csr(item("csr-decrypt", **others))["msg"]
     assert "subject_alt_name email:mail@example.com" in message and not set("{}[]") & set(message)
-    failed(soft.csr(item("csr-decrypt", **{**names, "extensions": []})), "OptionError", "extensions 1.2.3.4; its token")
-    failed(soft.csr(item("csr-bare", subject="CN=agree")), "OptionError", "without its request")
+    failed(
+        soft.csr(item("csr-decrypt", **{**names, "extensions": []})), "OptionError", "extensions 1.2.3.4, and its token"
+    )
+    failed(soft.csr(item("csr-bare", subject="CN=agree")), "OptionError", "without a CSR")
     failed(soft.csr(item("csr-ec", subject="CN=tls")), "OptionError", "usage")
     failed(soft.csr(item("csr-none", subject="CN=tls", usage="signature")), "KeyNotFound")
 
@@ -323,7 +325,7 @@ def test_what_could_never_be_archived_is_refused_when_it_is_made(soft: TokenHost
         ({"key": "pkcs11:token=ops;object=a"}, "KeyReferenceError", "module-path"),
         ({"key": "pkcs11:token=none;object=a?module-path={library}"}, "TokenMissing", "ops"),
         ({"key": "pkcs11:token=ops;object=a?module-path=/none.so"}, "TokenLibraryError", "/none.so"),
-        ({"key": "pkcs11:token=ops;object=a?module-path=/etc/passwd"}, "TokenLibraryError", "is no PKCS#11 library"),
+        ({"key": "pkcs11:token=ops;object=a?module-path=/etc/passwd"}, "TokenLibraryError", "is not a PKCS#11 library"),
         ({"key": "/etc/keyops/a.key"}, "OptionError", "pin"),
     ],
 )
@@ -340,7 +342,7 @@ def test_one_key_under_two_names_is_refused(soft: TokenHost) -> None:
     serial = soft.store.call("hsm_info", tokens=[item], state_dir=None)
     named = f"pkcs11:serial={serial['results'][0]['tokens'][0]['serial']};object=twice?module-path={soft.store.library}"
     failed(soft.run(soft.key("twice"), soft.key("twice", key=named)), "OptionError", "twice")
-    failed(soft.run(soft.key("a"), soft.key("b", pin="another")), "OptionError", "another PIN")
+    failed(soft.run(soft.key("a"), soft.key("b", pin="another")), "OptionError", "a different PIN")
 
 
 def test_in_check_mode_a_token_may_still_be_missing(soft: TokenHost) -> None:

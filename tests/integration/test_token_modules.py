@@ -71,7 +71,7 @@ def test_a_pin_in_a_uri_is_refused_and_not_repeated(tmp_path: Path) -> None:
     wrong = local_play.task("hsm_info", tokens=[{"uri": f"{store.uri('ops')}&pin-value={pin}"}])
     play = controller.start(host, [wrong], "-vvvv")
     assert play.process.wait(timeout=600) != 0
-    assert "pin-value is not used" in play.text()
+    assert "pin-value is unsupported" in play.text()
     # What the user wrote stands in the user's own playbook, which -vvvv does not print.
     assert pin not in play.text()
 

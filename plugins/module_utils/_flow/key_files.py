@@ -92,8 +92,8 @@ def read_mode(text: str) -> int:
         raise OptionError("mode: is not octal; write it in quotes, like '0600'") from error
     if mode & ~WIDEST_MODE or not mode & 0o400:
         raise OptionError(
-            "mode: a key's owner may read it, and nobody but its owner and group; "
-            "write the mode in quotes, like '0600' or '0640'"
+            "mode: a key file must be readable by its owner, and accessible only to its owner and group; write the "
+            "mode in quotes, like '0600' or '0640'"
         )
     return mode
 

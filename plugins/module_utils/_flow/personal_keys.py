@@ -73,7 +73,7 @@ def _read_files(params: dict, names: Sequence[str]) -> dict[str, Any]:
 
 def _check(params: dict, name: str, on_token: bool) -> None:
     if on_token and params[f"{name}_passphrase"] is not None:
-        raise OptionError(f"{name}_passphrase: {name} is a key on a token, which has a PIN: give {name}_pin")
+        raise OptionError(f"{name}_passphrase: {name} is a key on a token, which takes a PIN: give {name}_pin")
     if not on_token and params.get(f"{name}_pin") is not None:
         raise OptionError(f"{name}_pin: {name} is a key file, which may have a passphrase: give {name}_passphrase")
 

@@ -102,7 +102,7 @@ def _open(key: Asked, known: dict, stack: contextlib.ExitStack) -> Any:
             known[place] = (pin, objects.survey(logged_in))
         first_pin, surveyed = known[place]
         if not hmac.compare_digest(first_pin.encode(), pin.encode()):
-            raise OptionError("another PIN is given for the same token; one of them is wrong")
+            raise OptionError("two different PINs are given for the same token; one of them is wrong")
         return make_usable(_choose(surveyed, key.uri), pin)
     except (OptionError, TokenError, KeyNotFound, KeyUnreadable) as error:
         raise type(error)(f"{key.option}: {error}") from error
@@ -114,7 +114,7 @@ def _read_pin(key: Asked) -> str:
     pin = session.read_pin_file(key.uri.pin_file) if key.uri.pin_file else key.pin
     if pin is None:
         raise OptionError(
-            f"the key is on a token, which wants a PIN: give {key.option}_pin, or a pin-source in the URI"
+            f"the key is on a token, which requires a PIN: give {key.option}_pin, or a pin-source in the URI"
         )
     return pin
 
@@ -131,7 +131,7 @@ def _choose(surveyed: list[objects.TokenObject], uri: TokenUri) -> objects.Token
     if not fitting:
         raise KeyNotFound(f"there is no such key; {objects.tell_private_keys(surveyed)}")
     if len(fitting) > 1:
-        raise TokenAmbiguous(f"the URI fits several keys; name one by its id=: {objects.tell_private_keys(fitting)}")
+        raise TokenAmbiguous(f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(fitting)}")
     return fitting[0]
 
 
@@ -147,7 +147,7 @@ def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
     """
     objects.require_fitting(key)
     if key.public_key is None:
-        raise TokenError(f"the token does not tell the public half of the key {key.label!r}")
+        raise TokenError(f"the token does not expose the public key of the key {key.label!r}")
     public_key = load_der_public_key(key.public_key)
     for kind, registered, made in (
         (rsa.RSAPublicKey, rsa.RSAPrivateKey, _RsaKey),
@@ -157,7 +157,7 @@ def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
         if isinstance(public_key, kind):
             registered.register(made)  # so that what asks for a key's type is answered
             return made(key.label, public_key, remove_guards(key.handle), signing.give_pin(key.attributes, pin))
-    raise TokenError(f"the key {key.label!r} is of a type that is not used from a token")
+    raise TokenError(f"the key {key.label!r} has a type that is unsupported on tokens")
 
 
 class _Key:
@@ -177,7 +177,7 @@ class _Key:
         return self._public_key
 
     def _explain_token_error(self, doing: str, error: Exception) -> TokenError:
-        return TokenError(f"{doing} with the key {self._label!r}: the token answers {answer_of(error)}")
+        return TokenError(f"{doing} with the key {self._label!r}: the token returned {answer_of(error)}")
 
     def _try_ways(self, doing: str, *ways: Any) -> bytes:
         """What the first way gives that the token knows; a token answers an unknown one with all kinds of errors."""
@@ -204,7 +204,7 @@ class _RsaKey(_Key):
             TokenError: the token does not decrypt with this key.
         """
         if len(ciphertext) != (self.key_size + 7) // 8:
-            raise ValueError("the ciphertext does not have the key's size")
+            raise ValueError("the ciphertext length does not match the key size")
         try:
             if padding.name == "EMSA-PKCS1-v1_5":
                 return self._try_ways(
@@ -278,7 +278,7 @@ class _EcKey(_Key):
             )
             return bytes(secret[Attribute.VALUE])
         except PKCS11Error as error:
-            raise self._explain_token_error("agreeing on a secret", error) from error
+            raise self._explain_token_error("key agreement", error) from error
 
     def sign(self, data: bytes, signature_algorithm: Any) -> bytes:
         """ECDSA over the hash of ``data``; the signature in DER."""

@@ -57,7 +57,7 @@ def check_algorithm(algorithm: str) -> None:
     """Raise AlgorithmError for a key that is not brought into tokens."""
     if algorithm not in ("rsa-2048", "rsa-3072", "rsa-4096", "ec-p256", "ec-p384", "ec-p521"):
         raise AlgorithmError(
-            f"keys of the type {algorithm} are not brought into tokens; RSA, P-256, P-384 and P-521 are"
+            f"keys of the type {algorithm} cannot be imported into a token; RSA, P-256, P-384 and P-521 are supported"
         )
 
 
@@ -85,7 +85,7 @@ def write(session: Any, imported: Imported) -> TokenObject:
             half.destroy()
         if isinstance(error, PKCS11Error):
             raise TokenError(
-                f"bringing the key {imported.new.label!r} into the token: it answers {explain_refused(error)}"
+                f"importing the key {imported.new.label!r} into the token: it returned {explain_refused(error)}"
             ) from error
         raise
 

@@ -87,7 +87,9 @@ class Pair:
 def check_can_make(token: Any, algorithm: str) -> None:
     """Raise AlgorithmError unless the token has what makes keys of this algorithm."""
     if algorithm not in ALGORITHMS:
-        raise AlgorithmError(f"algorithm: {algorithm} is not made on tokens; choose one of {', '.join(ALGORITHMS)}")
+        raise AlgorithmError(
+            f"algorithm: {algorithm} cannot be generated on tokens; choose one of {', '.join(ALGORITHMS)}"
+        )
     try:
         wanted = _choose_mechanism(token, algorithm)
         possible = int(wanted) in _list_mechanisms(token)
@@ -95,9 +97,12 @@ def check_can_make(token: Any, algorithm: str) -> None:
             largest = int(token.slot.get_mechanism_info(wanted).max_key_length)
             possible = int(algorithm[4:]) <= largest or not largest
     except PKCS11Error as error:
-        raise TokenError(f"asking the token for its mechanisms: it answers {name_of(error)}") from error
+        raise TokenError(f"listing the token's mechanisms: it returned {name_of(error)}") from error
     if not possible:
-        raise AlgorithmError(f"algorithm: the token makes no keys of the type {algorithm}; choose another, or a token")
+        raise AlgorithmError(
+            f"algorithm: the token cannot generate keys of the type {algorithm}; choose another algorithm or another "
+            "token"
+        )
 
 
 def _list_mechanisms(token: Any) -> set[int]:
@@ -162,7 +167,7 @@ class Draft:
     def _read_public_key(self) -> bytes:
         facts = objects.read(self._public)
         if facts.public_key is None:
-            raise TokenMisbehaved(f"the token does not tell the public half of the new key {self.new.label!r}")
+            raise TokenMisbehaved(f"the token does not expose the public key of the new key {self.new.label!r}")
         return facts.public_key
 
     def discard(self) -> None:
@@ -189,7 +194,7 @@ class Draft:
             if not isinstance(error, PKCS11Error):
                 raise
             raise TokenError(
-                f"writing the key {self.new.label!r}: the token answers {explain_unwritten(error)}"
+                f"writing the key {self.new.label!r}: the token returned {explain_unwritten(error)}"
             ) from error
         self.discard()
         return pair
@@ -229,7 +234,7 @@ class CardDraft(Draft):
         wanted = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: self.private[Attribute.ID]}
         halves = list(self._session.get_objects(wanted))
         if len(halves) != 1:
-            raise TokenMisbehaved(f"the token has {len(halves)} public halves of the new key {self.new.label!r}")
+            raise TokenMisbehaved(f"the token has {len(halves)} public key objects for the new key {self.new.label!r}")
         return halves[0]
 
     def _finish(self) -> Pair:
@@ -237,8 +242,8 @@ class CardDraft(Draft):
         broken = probe.try_key(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
         if broken is not None and broken.name not in self.new.accepted:
             raise UnsafeTokenRefused(
-                f"the token does not keep the usage {self.new.usage}: {broken.detail}. The new key was destroyed; use "
-                f"another token, or accept this with accept_findings: [{broken.name}]"
+                f"the token does not enforce the usage {self.new.usage}: {broken.detail}. The new key was destroyed; "
+                f"use another token, or accept this with accept_findings: [{broken.name}]"
             )
         self._name()
         self._made = []
@@ -266,10 +271,12 @@ def _generate(session: Any, new: NewKey, signs: bool, others: dict[str, Any]) ->
         )
     except PKCS11Error as error:
         if has_one_cause(error):
-            raise TokenError(f"making the key {new.label!r}: the token answers {explain_unwritten(error)}") from error
+            raise TokenError(
+                f"generating the key {new.label!r}: the token returned {explain_unwritten(error)}"
+            ) from error
         raise AlgorithmError(
-            f"algorithm: the token does not make a key of the type {new.algorithm} for {new.usage} "
-            f"({name_of(error)}); choose another, or a token"
+            f"algorithm: the token cannot generate a key of the type {new.algorithm} for {new.usage} "
+            f"({name_of(error)}); choose another algorithm or another token"
         ) from error
 
 
@@ -312,7 +319,7 @@ def destroy_object(item: TokenObject) -> None:
     try:
         item.handle.destroy()
     except PKCS11Error as error:
-        raise TokenError(f"destroying the key {item.label!r}: the token answers {name_of(error)}") from error
+        raise TokenError(f"destroying the key {item.label!r}: the token returned {name_of(error)}") from error
 
 
 def mark_removed(item: TokenObject) -> None:

@@ -44,25 +44,24 @@ PARAMETERS = "NSS_LIB_PARAMS"
 
 #: What to do about return values that have one usual cause.
 _HINTS = {
-    **dict.fromkeys(("PinLenRange", "PinInvalid"), "; it takes PINs of another length or of other characters"),
+    **dict.fromkeys(("PinLenRange", "PinInvalid"), "; the PIN's length or characters are not valid for this token"),
     **dict.fromkeys(
         ("DeviceError", "DeviceRemoved", "TokenNotPresent", "GeneralError", "SessionHandleInvalid", "FunctionFailed"),
-        "; see whether the token is still there, and the service that it needs",
+        "; check that the token is still connected and that its service is running",
     ),
-    **dict.fromkeys(("DeviceMemory", "HostMemory"), "; it is full, or its service has ended"),
+    **dict.fromkeys(("DeviceMemory", "HostMemory"), "; it is full, or its service has stopped"),
 }
 #: The answers of cards that have one cause only, whatever was tried.
 _CAUSES = {
-    "UserNotLoggedIn": "; this login is not enough: on some cards (OpenPGP, PIV) only the admin makes or writes keys, "
-    "with the card's own tool",
-    "FunctionNotSupported": "; it does not have this function",
-    "DeviceMemory": "; it is full: make room on it, and run again",
+    "UserNotLoggedIn": "; the user login is not sufficient: on some cards (OpenPGP, PIV) only the admin can generate "
+    "or import "
+    "keys, with the card's own tool",
+    "FunctionNotSupported": "; it does not support this function",
+    "DeviceMemory": "; it is full: free some space on it, and run again",
 }
 #: Tokens have many answers for it.
-PERHAPS_FULL = "; perhaps it is full: make room on it, and run again"
-_PERHAPS_CLOSED = (
-    "; perhaps it takes no such key from outside, or is full. Its documentation tells; the key stays in its file"
-)
+PERHAPS_FULL = "; perhaps it is full: free some space on it, and run again"
+_PERHAPS_CLOSED = "; perhaps it cannot import such a key, or is full. See its documentation; the key stays in its file"
 #: How python-pkcs11 tells that the file does not load as a library, and how the system tells that it lacks another one.
 _LOADING, _NEEDS_MORE = "OS exception while loading", "cannot open shared object file"
 #: Return values that python-pkcs11 hands on without a name (PKCS#11 section 3.6).
@@ -114,7 +113,7 @@ def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextMa
 
 def _explain_blocked(library: str, holder: str) -> FileError:
     return FileError(
-        f"another process has worked with {library} for {_PATIENCE // 60} minutes ({holder}); end it, and run again"
+        f"another process has been using {library} for {_PATIENCE // 60} minutes ({holder}); stop it, and run again"
     )
 
 
@@ -135,10 +134,10 @@ def load(path: str) -> Any:
     except PKCS11Error as error:
         if _LOADING in str(error) and _NEEDS_MORE not in str(error):
             raise TokenLibraryError(
-                f"uri: {path} is no PKCS#11 library, or none for this machine; name the token's own library"
+                f"uri: {path} is not a PKCS#11 library for this platform; name the token's own library"
             ) from error
         raise TokenLibraryError(
-            f"uri: the PKCS#11 library {path} does not start ({name_of(error)}); check the environment "
+            f"uri: the PKCS#11 library {path} failed to initialise ({name_of(error)}); check the environment "
             "variables and services that it needs (docs/reference/tokens.md)"
         ) from error
 
@@ -164,7 +163,7 @@ def token_errors(doing: str) -> Iterator[None]:
     try:
         yield
     except PKCS11Error as error:
-        raise TokenError(f"{doing}: the token answers {answer_of(error)}") from error
+        raise TokenError(f"{doing}: the token returned {answer_of(error)}") from error
 
 
 def name_of(error: Exception) -> str:
@@ -174,7 +173,7 @@ def name_of(error: Exception) -> str:
     for number, name in _UNNAMED.items():
         if number in str(error).lower():
             return name
-    return "an error without a name"
+    return "an unknown error"
 
 
 def answer_of(error: Exception) -> str:
@@ -243,8 +242,8 @@ def find(library: Any, wanted: dict[str, str | None]) -> tuple[TokenFacts, Any]:
         raise TokenMissing(_explain_missing(criteria, [facts.label for facts, dummy in pairs]))
     if len(fitting) > 1:
         raise TokenAmbiguous(
-            f"uri: {len(fitting)} tokens fit {criteria}; name one by token= and serial=: "
-            f"{', '.join(f'{facts.label!r} ({facts.serial})' for facts, dummy in fitting)}"
+            f"uri: {len(fitting)} tokens match {criteria}; name one by token= and serial=: "
+            f"{', '.join((f'{facts.label!r} ({facts.serial})' for facts, dummy in fitting))}"
         )
     return fitting[0]
 
@@ -253,12 +252,12 @@ def _explain_missing(criteria: dict[str, str], labels: list[str]) -> str:
     named = ", ".join(f"{name} {value!r}" for name, value in criteria.items())
     if not labels:
         return (
-            f"uri: the library sees no token, and none with the {named}; insert the card, and see that its service "
-            "(pcscd) runs; a new token must be initialised first, with hsm_token or its maker's tool"
+            f"uri: the library sees no token, so none has the {named}; insert the card, and check that its service "
+            "(pcscd) is running; a new token must be initialised first, with hsm_token or its vendor's tool"
         )
     return (
         f"uri: no token has the {named}; the library sees {', '.join(map(repr, labels))}. Insert the right card, or "
-        "name one of these; a new token must be initialised first, with hsm_token or its maker's tool"
+        "name one of these; a new token must be initialised first, with hsm_token or its vendor's tool"
     )
 
 

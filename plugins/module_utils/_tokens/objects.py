@@ -142,15 +142,15 @@ def require_fitting(key: TokenObject) -> None:
     """
     if key.unfinished:
         raise KeyUnreadable(
-            f"the token has only a part of the private key {key.label!r} (ID {key.object_id}): it was ended while it "
-            "wrote it. key_recovery, or private_key with this label, removes it and goes on"
+            f"the token has only a part of the private key {key.label!r} (ID {key.object_id}): writing it was "
+            "interrupted. key_recovery, or private_key with this label, removes it and continues"
         )
     if key.problem is not None:
         raise HalvesDiffer(
-            f"the public half of the key {key.label!r} (ID {key.object_id}) does not belong to it: {key.problem}. It "
-            "may have been exchanged, which some tokens allow without a PIN, so it is not known which key this is, and "
-            "it stays. Remove what does not belong to it, and put its own public key back under this ID: its "
-            "certificate, its request or the vault's record has it"
+            f"the public key stored for the key {key.label!r} (ID {key.object_id}) does not belong to it: "
+            f"{key.problem}. It may have been substituted, which some tokens allow without a PIN, so the private key "
+            "cannot be identified and is left unchanged. Remove the wrong public key and restore the right one under "
+            "this ID, from the key's certificate, CSR or archive record"
         )
 
 
@@ -166,12 +166,12 @@ def _find_problem(private: TokenObject, halves: list[TokenObject]) -> str | None
         return "several different public keys on the token have its ID"
     for half in halves:
         if private.key_type and half.key_type and private.key_type != half.key_type:
-            return f"it is of the type {private.key_type}, and the public key of the type {half.key_type}"
+            return f"the private key is of the type {private.key_type}, and the public key of the type {half.key_type}"
         curves = [_WORDS.get(text, text) for text in (private.parameters, half.parameters) if text]
         if len(set(curves)) > 1:
             return "they are on different curves"
         if private.public_key and half.public_key and private.public_key != half.public_key:
-            return "they have different numbers"
+            return "their public values differ"
     return None
 
 

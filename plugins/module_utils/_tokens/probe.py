@@ -124,9 +124,9 @@ def _require_refusal(doing: str, work: Callable[[], Any]) -> str:
         work()
     except PKCS11Error as error:
         if name_of(error) == "MechanismInvalid":  # which the token would say of the right key, too
-            raise _CannotTell(f"{doing} is not known to the token") from error
+            raise _CannotTell(f"{doing} is not supported by the token") from error
         return f"{doing} is refused ({name_of(error)})"
-    raise _Broken(f"{doing} is done")
+    raise _Broken(f"{doing} succeeded")
 
 
 def _require_possible(doing: str, work: Callable[[], Any]) -> Any:
@@ -180,7 +180,7 @@ class _Keys:
         """AES-256, for wrapping; not trusted."""
         uses = MechanismFlag.WRAP | MechanismFlag.UNWRAP | MechanismFlag.ENCRYPT | MechanismFlag.DECRYPT
         return self._make(
-            "making an AES key",
+            "generating an AES key",
             lambda: self.session.generate_key(KeyType.AES, 256, label=UNFINISHED, capabilities=uses),
         )
 
@@ -191,14 +191,14 @@ class _Keys:
         )
         template = {Attribute.EXTRACTABLE: False}
         return self._make(
-            "making a P-256 key",
+            "generating a P-256 key",
             lambda: parameters.generate_keypair(label=UNFINISHED, capabilities=uses, private_template=template),
         )
 
     def _make_rsa(self, uses: int, **attributes: bool) -> Any:
         template = {getattr(Attribute, name.upper()): value for name, value in attributes.items()}
         return self._make(
-            "making an RSA key",
+            "generating an RSA key",
             lambda: self.session.generate_keypair(
                 KeyType.RSA, 2048, label=UNFINISHED, capabilities=uses, private_template=template
             ),
@@ -270,7 +270,7 @@ def _test_usage_cannot_be_changed(keys: _Keys) -> str:
 
     answer = _require_refusal("changing the usage of a key that is not modifiable", change)
     if key[Attribute.DECRYPT]:
-        raise _Broken("changing the usage of a key that is not modifiable is refused, and done all the same")
+        raise _Broken("changing the usage of a key that is not modifiable returned an error but took effect")
     return answer
 
 
@@ -289,7 +289,7 @@ def _copies_stay_inside(keys: _Keys) -> str:
     except PKCS11Error as error:
         return f"{doing} is refused ({name_of(error)})"
     if copy[Attribute.EXTRACTABLE]:
-        raise _Broken(f"{doing} is done")
+        raise _Broken(f"{doing} succeeded")
     return "a copy of an unextractable key stays unextractable"
 
 
@@ -306,8 +306,8 @@ def _test_unextractable_is_not_wrapped(keys: _Keys) -> str:
 def _wrap_with_trusted(keys: _Keys) -> str:
     key = keys.trusting
     if not _require_possible("reading WRAP_WITH_TRUSTED", lambda: key[Attribute.WRAP_WITH_TRUSTED]):
-        raise _Broken("a key made with WRAP_WITH_TRUSTED does not have it")
-    return _test_not_wrapped(keys, key, "wrapping a key under an untrusted one that only a trusted one may wrap")
+        raise _Broken("a key generated with WRAP_WITH_TRUSTED does not have that attribute")
+    return _test_not_wrapped(keys, key, "wrapping a WRAP_WITH_TRUSTED key under an untrusted key")
 
 
 def _test_not_wrapped(keys: _Keys, key: Any, doing: str) -> str:
@@ -321,7 +321,7 @@ def _test_not_wrapped(keys: _Keys, key: Any, doing: str) -> str:
             continue
         answer = _require_refusal(f"{doing} ({mechanism.name})", partial(wrap, key))
     if not answer:
-        raise _CannotTell("the token wraps no RSA key under an AES key")
+        raise _CannotTell("the token cannot wrap an RSA key under an AES key")
     return answer
 
 

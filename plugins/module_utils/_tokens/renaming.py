@@ -60,8 +60,8 @@ def find_obstacle(private: TokenObject, copies: bool) -> str | None:
     if not copies or private.attributes.get("modifiable") or private.attributes.get("extractable"):
         return None
     return (
-        f"the key {private.label!r} is sealed and never leaves its token, so it keeps its label. If it is archived, "
-        "remove it and recover it with extractable: true; otherwise make another key with a label of its own"
+        f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled. If it is archived, "
+        "remove it and recover it with extractable: true; otherwise generate a key with another label"
     )
 
 
@@ -83,7 +83,7 @@ def rename(session: Any, token_label: str, copies: bool, named: Named) -> None:
             _unwrap(session, token_label, named)
     except PKCS11Error as error:
         raise TokenError(
-            f"giving the key {named.pair.private.label!r} the label {named.label!r}: the token answers "
+            f"giving the key {named.pair.private.label!r} the label {named.label!r}: the token returned "
             f"{explain_unwritten(error)}"
         ) from error
     key_pairs.destroy(named.pair)

@@ -40,7 +40,7 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
         TokenError: the token refuses.
     """
     # Asked anew: what python-pkcs11 keeps is from before, and another process may have used up tries since.
-    with token_errors("looking at a token"):
+    with token_errors("inspecting a token"):
         facts = facts_of(token.slot.get_token())
     if pin is not None:
         refuse_last_try(facts, who)
@@ -55,11 +55,11 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
         raise WrongPin(f"pin: the token {facts.label!r} has no user PIN yet; set one with hsm_token") from error
     except pkcs11.UserAlreadyLoggedIn as error:
         raise TokenError(
-            f"the token {facts.label!r} is logged in to already by this task: a requester's signing key cannot be on "
-            "the token that the keys go to; sign with a key in a file, or on another token"
+            f"this task is already logged in to the token {facts.label!r}: the requester's signing key cannot be on "
+            "the token that the keys are recovered into; sign with a key in a file, or on another token"
         ) from error
     except pkcs11.PKCS11Error as error:
-        raise TokenError(f"logging in to the token {facts.label!r}: it answers {libraries.name_of(error)}") from error
+        raise TokenError(f"logging in to the token {facts.label!r}: it returned {libraries.name_of(error)}") from error
     with token_errors(f"using the token {facts.label!r}"):
         try:
             yield session
@@ -80,7 +80,9 @@ def choose_pin(pin: str | None, named: TokenUri) -> str:
     if named.pin_file is not None:
         return read_pin_file(named.pin_file)
     if not pin:
-        raise OptionError("pin: is missing; a key on a token wants the user PIN, or pin-source=file:/path in its URI")
+        raise OptionError(
+            "pin: is missing; a key on a token requires the user PIN, or pin-source=file:/path in its URI"
+        )
     return pin
 
 
@@ -114,7 +116,7 @@ def refuse_last_try(facts: TokenFacts, who: str) -> None:
     if f"{_FLAGS[who]}_FINAL_TRY" in facts.flags:
         raise WrongPin(
             f"pin: one more wrong PIN locks the token {facts.label!r} for the {who}, so it was not tried; log in once "
-            "with another tool (pkcs11-tool --login --list-objects), which clears the count"
+            "with another tool (pkcs11-tool --login --list-objects), which resets the retry counter"
         )
 
 
@@ -122,15 +124,17 @@ def _explain_wrong_pin(before: TokenFacts, token: Any, who: str) -> str:
     # The flags change with the failed login, so the token is asked again.
     flags = facts_of(token.slot.get_token()).flags
     name = _FLAGS[who]
-    left = "it says nothing about the tries that are left"
+    left = "it does not report how many tries are left"
     if f"{name}_LOCKED" in flags:
         left = f"it is locked now; {_unlock(who)}"
     elif f"{name}_FINAL_TRY" in flags:
         left = "one try is left"
     elif f"{name}_COUNT_LOW" in flags:
         left = "it counts wrong PINs, and some tries are left"
-    return f"pin: the token {before.label!r} refuses this PIN of the {who}, which was tried once; {left}"
+    return f"pin: the token {before.label!r} rejected this PIN of the {who}, which was tried once; {left}"
 
 
 def _unlock(who: str) -> str:
-    return "its security officer can set a new PIN" if who == USER else "only the maker's procedure helps"
+    return (
+        "its security officer can set a new PIN" if who == USER else "only the vendor's reset procedure can unlock it"
+    )

@@ -63,6 +63,6 @@ def sign(
             )
         raw = bytes(key.sign(digest, mechanism=Mechanism.ECDSA, **login))
     except PKCS11Error as error:
-        raise TokenError(f"signing a certificate request: the token answers {answer_of(error)}") from error
+        raise TokenError(f"signing a CSR: the token returned {answer_of(error)}") from error
     half = len(raw) // 2
     return encode_dss_signature(int.from_bytes(raw[:half], "big"), int.from_bytes(raw[half:], "big"))

@@ -92,7 +92,7 @@ def find_faults(
         del wanted["sign_recover"]  # which is signing, too
     if extractable is not None:
         wanted["extractable"] = extractable
-    problems = [f"the token does not tell {name.upper()}" for name in _MUST_TELL if name not in attributes]
+    problems = [f"the token does not report {name.upper()}" for name in _MUST_TELL if name not in attributes]
     for name, value in wanted.items():
         if name in attributes and attributes[name] != value:
             problems.append(f"{name.upper()} is {str(attributes[name]).lower()}")
@@ -106,7 +106,7 @@ def check(
     problems = find_faults(key.attributes, usage, extractable, unwraps, sealed)
     if problems:
         raise TokenMisbehaved(
-            f"the token did not make the key {key.label!r} as {usage} needs it: {'; '.join(problems)}. The key was "
+            f"the token did not create the key {key.label!r} as {usage} requires: {'; '.join(problems)}. The key was "
             "destroyed; use another token for this usage"
         )
 

@@ -128,7 +128,9 @@ def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, st
     try:
         halves = templates.ask_twice(make)
     except PKCS11Error as error:
-        raise TokenError(f"making the request's one-time key: the token answers {name_of(error)}") from error
+        raise TokenError(
+            f"generating the ephemeral key of the recovery request: the token returned {name_of(error)}"
+        ) from error
     try:
         return _check_one_time_key(halves)
     except (TokenError, PKCS11Error):
@@ -144,8 +146,9 @@ def _check_one_time_key(halves: tuple[Any, Any]) -> tuple[bytes, str]:
     wrong = [name.upper() for name, value in wanted.items() if private.attributes.get(name) != value]
     if facts.public_key is None or wrong:
         raise TokenMisbehaved(
-            "the token did not make the request's one-time key as it was asked to "
-            f"({', '.join(wrong) or 'no public half'}), and it was destroyed; recover into another token, or a file"
+            "the token did not generate the ephemeral key of the recovery request as specified "
+            f"({', '.join(wrong) or 'no public key'}), so the key was destroyed; recover into another token, or a "
+            "file"
         )
     public_key: Any = load_der_public_key(facts.public_key)
     for name, chosen in (("sha256", hashes.SHA256), ("sha1", hashes.SHA1)):
@@ -153,7 +156,7 @@ def _check_one_time_key(halves: tuple[Any, Any]) -> tuple[bytes, str]:
         with suppress(OpenError):
             unwrap_session_key(halves[1], public_key.encrypt(os.urandom(32), method), name).destroy()
             return facts.public_key, name
-    raise TokenError("the token unwraps no AES key with RSA-OAEP, so nothing can be recovered into it")
+    raise TokenError("the token cannot unwrap an AES key with RSA-OAEP, so nothing can be recovered into it")
 
 
 def find_one_time_key(surveyed: Iterable[TokenObject], public_key: bytes) -> TokenObject:
@@ -166,8 +169,8 @@ def find_one_time_key(surveyed: Iterable[TokenObject], public_key: bytes) -> Tok
         if item.kind == "private_key" and item.public_key == public_key and item.label.startswith(_PREFIX):
             return item
     raise StateError(
-        "the token does not have the one-time key of this request: recover into the token for which the request was "
-        "made, or make a new request"
+        "the token does not have the ephemeral key of this recovery request: recover into the token for which the "
+        "request was created, or create a new request"
     )
 
 
@@ -214,7 +217,7 @@ def unwrap_session_key(one_time: Any, ciphertext: bytes, oaep_hash: str) -> Any:
             template=template,
         )
     except PKCS11Error as error:
-        raise OpenError(f"the session key does not unwrap in the token ({name_of(error)})") from error
+        raise OpenError(f"the session key cannot be unwrapped in the token ({name_of(error)})") from error
 
 
 def unwrap_for_a_trial(session_key: Any, envelope: Envelope, new: NewKey) -> TokenObject:
@@ -290,7 +293,7 @@ def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> A
         except PKCS11Error as error:
             answers.append(f"{mechanism.name}: {name_of(error)}")
     raise OpenError(
-        f"the private key, wrapped with {envelope.wrapping}, does not unwrap in the token ({', '.join(answers)})"
+        f"the private key, wrapped with {envelope.wrapping}, cannot be unwrapped in the token ({', '.join(answers)})"
     )
 
 
@@ -304,7 +307,7 @@ def _make_public(session: Any, new: NewKey) -> Any:
         return templates.ask_twice(lambda left_out: session.create_object(templates.leave_out(template, left_out)))
     except PKCS11Error as error:
         raise TokenError(
-            f"writing the public half of {new.label!r}: the token answers {explain_unwritten(error)}"
+            f"writing the public key of {new.label!r}: the token returned {explain_unwritten(error)}"
         ) from error
 
 

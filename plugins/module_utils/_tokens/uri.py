@@ -23,7 +23,7 @@ SCHEME = "pkcs11:"
 _TOKEN = ("token", "manufacturer", "model", "serial")
 _OBJECT = ("object", "id", "type")
 _OTHER = {
-    "slot-id": "slots change their numbers; name the token by token= or serial=",
+    "slot-id": "slot numbers are not stable; name the token by token= or serial=",
     **dict.fromkeys(("slot-description", "slot-manufacturer"), "name the token by token= or serial="),
     **dict.fromkeys(
         ("library-manufacturer", "library-description", "library-version"), "name the library by module-path="
@@ -32,7 +32,7 @@ _OTHER = {
 _QUERY = ("module-path", "pin-source")
 _REFUSED = {
     "pin-value": "it would show in logs and process lists; use the option pin, or pin-source=file:/path",
-    "module-name": "hosts search it in different folders; use module-path=/path/of/library.so",
+    "module-name": "the library search path differs between hosts; use module-path=/path/of/library.so",
 }
 _ENCODED = re.compile(r"(?:[A-Za-z0-9\-._~:\[\]@!$'()*+,=&/?|]|%[0-9A-Fa-f]{2})*")
 
@@ -65,12 +65,12 @@ def parse(text: str) -> TokenUri:
         KeyReferenceError: it is malformed, or names something in a way that this collection refuses.
     """
     if not text.lower().startswith(SCHEME):
-        raise KeyReferenceError("key: a PKCS#11 URI begins with pkcs11:")
+        raise KeyReferenceError("key: a PKCS#11 URI must begin with pkcs11:")
     path, dummy, query = text[len(SCHEME) :].partition("?")
     named = _read_attributes(path, ";", (*_TOKEN, *_OBJECT), _OTHER)
     asked = _read_attributes(query, "&", _QUERY, _REFUSED)
     if named.pop("type", b"private") != b"private":
-        raise KeyReferenceError("key: type= of a key is private; the public half is found by itself")
+        raise KeyReferenceError("key: type= must be private; the public key is found automatically")
     object_id = named.pop("id", None)
     texts = {name: _read_text(name, value) for name, value in {**named, **asked}.items()}
     return TokenUri(
@@ -104,14 +104,14 @@ def _read_attributes(text: str, separator: str, known: tuple[str, ...], refused:
     for part in text.split(separator) if text else []:
         name, equals, value = part.partition("=")
         if name in refused:
-            raise KeyReferenceError(f"key: {name} is not used in a PKCS#11 URI here: {refused[name]}")
+            raise KeyReferenceError(f"key: {name} is unsupported in a PKCS#11 URI: {refused[name]}")
         if not equals or name not in known:
             shown = name if re.fullmatch(r"[A-Za-z0-9-]{1,30}", name) else "the text before ="
             raise KeyReferenceError(
-                f"key: {shown} is no attribute of a PKCS#11 URI that is known here; known are {', '.join(known)}"
+                f"key: {shown} is not a supported PKCS#11 URI attribute; use one of {', '.join(known)}"
             )
         if name in attributes:
-            raise KeyReferenceError(f"key: {name} stands twice in the PKCS#11 URI")
+            raise KeyReferenceError(f"key: {name} appears twice in the PKCS#11 URI")
         if not _ENCODED.fullmatch(value):
             raise KeyReferenceError(f"key: {name} has characters in the PKCS#11 URI that must be percent-encoded")
         attributes[name] = unquote_to_bytes(value)
@@ -138,5 +138,5 @@ def _read_pin_file(source: str | None) -> str | None:
     if source is None:
         return None
     if source.startswith("|"):
-        raise KeyReferenceError("key: pin-source starts no programs here; use pin-source=file:/path")
+        raise KeyReferenceError("key: pin-source cannot run a program; use pin-source=file:/path")
     return _read_absolute("pin-source", re.sub(r"\Afile:(//)?", "", source))

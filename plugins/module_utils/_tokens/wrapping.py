@@ -98,8 +98,8 @@ class Wrapper:
                 answers[mechanism.name] = name_of(error)
         reasons = ", ".join(f"{mechanism}: {answer}" for mechanism, answer in answers.items())
         raise NotWrappable(
-            f"the token {self._label!r} does not wrap the key {name} ({reasons}), so it can never be archived from "
-            "there. Make a new key that the token can wrap: extractable, and of a type that it wraps "
+            f"the token {self._label!r} cannot wrap the key {name} ({reasons}), so it can never be archived from "
+            "there. Generate a new key that is extractable and of a type that the token can wrap "
             "(docs/reference/tokens.md)"
         )
 
@@ -118,7 +118,7 @@ class Wrapper:
                 return name, wrapped
             except PKCS11Error as error:
                 answers.append(f"{name}: {name_of(error)}")
-        raise self._cannot(f"wraps no key with RSA-OAEP ({', '.join(answers)})")
+        raise self._cannot(f"cannot wrap a key with RSA-OAEP ({', '.join(answers)})")
 
     def prove(self, session_key: Any, statement: bytes) -> str:
         """AES-CMAC under K, in hex.
@@ -129,7 +129,7 @@ class Wrapper:
         try:
             return bytes(session_key.sign(statement, mechanism=Mechanism.AES_CMAC)).hex()
         except PKCS11Error as error:
-            raise self._cannot(f"makes no AES-CMAC ({name_of(error)})") from error
+            raise self._cannot(f"cannot compute an AES-CMAC ({name_of(error)})") from error
 
     def _list_ways(self) -> list[tuple[str, Any]]:
         session_key, sample = self._make_session_key(), self._make_session_key()
@@ -141,7 +141,7 @@ class Wrapper:
                 if len(blob) - (_IV_SIZE if wrapping == "aes-cbc-pad" else 0) == size:
                     ways.append((wrapping, mechanism))
         if not ways:
-            raise self._cannot("wraps no key under an AES key in a way that is known here")
+            raise self._cannot("cannot wrap a key under an AES key with any supported mechanism")
         return ways
 
     def _make_session_key(self) -> Any:
@@ -154,7 +154,7 @@ class Wrapper:
                 KeyType.AES, 256, capabilities=MechanismFlag.WRAP | MechanismFlag.SIGN, template=template
             )
         except PKCS11Error as error:
-            raise self._cannot(f"makes no AES-256 key that wraps and signs ({name_of(error)})") from error
+            raise self._cannot(f"cannot generate an AES-256 key that wraps and signs ({name_of(error)})") from error
 
     def _read_recipient(self, public_key: bytes) -> Any:
         if public_key not in self._recipients:
@@ -168,7 +168,7 @@ class Wrapper:
             try:
                 self._recipients[public_key] = self._session.create_object(template)
             except PKCS11Error as error:
-                raise self._cannot(f"takes no public key to wrap to ({name_of(error)})") from error
+                raise self._cannot(f"cannot import a public key for wrapping ({name_of(error)})") from error
         return self._recipients[public_key]
 
     def _cannot(self, what: str) -> NotWrappable:

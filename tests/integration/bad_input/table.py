@@ -260,7 +260,7 @@ OPTIONS = [
     Row(
         "recovery: another key is there",
         "KeyExists",
-        ("other.key", "another place"),
+        ("other.key", "another path"),
         lambda b: b.recover(key=b.path("other.key")),
     ),
 ]
@@ -432,7 +432,7 @@ KEY_FILES = [
         lambda b: b.ask(signing_key=b.path("bad.key")),
         two_halves,
     ),
-    Row("damaged one-time key", "StateError", ("one-time key", "new request"), Bench.recover, bad_one_time_key),
+    Row("damaged one-time key", "StateError", ("ephemeral key", "new request"), Bench.recover, bad_one_time_key),
     Row(
         "damaged receipt",
         "StateError",

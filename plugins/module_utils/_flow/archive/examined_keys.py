@@ -97,7 +97,7 @@ def examine(task: HostTask, files: KeyReader, on_tokens: Any) -> tuple[list[Exam
         for item, facts in zip(task.params["keys"], read)
     ]
     not_looked_at = (*gathered.not_looked_at, *(on_token.not_looked_at if on_token else ()))
-    return refuse_in_every_file(examined), [f"not looked at for evidence: {text}" for text in not_looked_at]
+    return refuse_in_every_file(examined), [f"not examined for usage evidence: {text}" for text in not_looked_at]
 
 
 def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:

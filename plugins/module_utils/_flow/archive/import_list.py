@@ -75,9 +75,9 @@ def read(path: str) -> tuple[list[Row], list[str]]:
 
 def _decode(content: bytes) -> tuple[str, list[str]]:
     if content.startswith(_WORKBOOKS):
-        raise OptionError("it is a workbook; save it as CSV UTF-8")
+        raise OptionError("it is a spreadsheet workbook; save it as CSV UTF-8")
     if content.startswith(b"$ANSIBLE_VAULT"):
-        raise OptionError("it is encrypted with ansible-vault, and is read on the host; decrypt it there")
+        raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
     stated = next((name for mark, name in _MARKS.items() if content.startswith(mark)), None)
     if stated is None and b"\0" in content[:64]:
         stated = "utf-16-be" if content[:64:2].count(0) > content[1:64:2].count(0) else "utf-16-le"
@@ -106,7 +106,7 @@ def _parse(text: str) -> Iterator[Row]:
             line = header_line + reader.line_num + 1
     except csv.Error:
         raise OptionError(
-            f'line {line} is not valid CSV; put quotes around a cell that has a quote, and double that one ("")'
+            f'line {line} is not valid CSV; put quotes around a cell that has a quote, and double the inner quote ("")'
         ) from None
 
 

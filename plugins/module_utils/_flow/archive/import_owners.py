@@ -33,7 +33,7 @@ def choose(listed: dict[int, str], certificates: Iterable[CertificateFacts]) -> 
         raise OptionError(f"the lines {lines} of the list give this key different owners; give it one")
     owners = owners or {address for facts in certificates if (address := _find_address(facts))}
     if len(owners) != 1:
-        cause = "name different addresses" if owners else "have no e-mail address or UPN"
+        cause = "contain different addresses" if owners else "have no e-mail address or UPN"
         raise OptionError(f"the key's certificates {cause}; add its owner to the list")
     (owner,) = owners
     try:

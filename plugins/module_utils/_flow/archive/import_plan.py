@@ -58,7 +58,7 @@ def make_groups(archive: Archive) -> tuple[list[dict], list[str]]:
         for secret_id in file.secret_ids:
             lines_of.setdefault(secret_id, []).append(file.line)
     groups = [_describe(members, elsewhere) for members in _connect(files, lines_of)]
-    return groups, [f"not looked at for evidence: {text}" for text in findings.not_looked_at]
+    return groups, [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
 
 
 def _search_other_files(archive: Archive) -> folder_certificates.Findings:

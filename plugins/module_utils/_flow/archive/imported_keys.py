@@ -79,7 +79,7 @@ def examine(
         _add_owner(ImportedKey(file.line, key, evidence, verdict), listed[key.facts.key_id])
         for (file, key), evidence, verdict in zip(held, gathered.evidence, examined)
     ]
-    warnings = [f"not looked at for evidence: {text}" for text in gathered.not_looked_at]
+    warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
     return keys, [file for file in files if not file.keys], warnings
 
 

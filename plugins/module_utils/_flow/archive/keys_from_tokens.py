@@ -86,7 +86,7 @@ class TokenKeys:
         key = self._keys[item["key"]]
         if key.facts is None and not may_miss:
             raise KeyNotFound(
-                f"{item['key']}: there is no such private key on the token; make it with private_key first"
+                f"{item['key']}: there is no such private key on the token; generate it with private_key first"
             )
         return key.facts
 
@@ -97,8 +97,8 @@ class TokenKeys:
             return
         if key.private.attributes.get("extractable") is False:
             raise NotWrappable(
-                f"the key {key.private.label!r} was made so that it never leaves its token, not even wrapped "
-                "(EXTRACTABLE false), so it cannot be archived. Make a new key that may be archived"
+                f"the key {key.private.label!r} can never leave its token, not even wrapped (EXTRACTABLE false), so "
+                "it cannot be archived. Generate a new key that can be archived"
             )
         self._wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
 
@@ -168,7 +168,7 @@ def opened(items: list[dict], state_dir: str, check_mode: bool) -> Iterator[Toke
 
 def _read_item(item: dict) -> Asked:
     if item["passphrase"] is not None:
-        raise OptionError(f"passphrase: {item['key']} is on a token, which has a PIN: give pin")
+        raise OptionError(f"passphrase: {item['key']} is on a token, which takes a PIN: give pin")
     uri = reference.parse(item["key"]).uri
     return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
 
@@ -183,7 +183,7 @@ def _gather_findings(tokens: OpenTokens) -> Findings:
     readings = [token_certificates.read(token.objects, token.facts) for token in tokens.all]
     nameless = [
         reading.show(f"the key {private.label!r} on the token {token.facts.label!r}")
-        + ": it may sign, and the token does not show its public half, so it may be any key"
+        + ": it can sign, and the token does not expose its public key, so it cannot be identified"
         for token in tokens.all
         for private in token.objects
         if private.kind == "private_key"

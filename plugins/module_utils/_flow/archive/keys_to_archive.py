@@ -62,8 +62,8 @@ def _read(item: dict, may_miss: bool, files: KeyReader, on_tokens: Any) -> KeyFa
     if facts is not None or may_miss:
         return facts
     if reference.is_stored(item["key"]):
-        raise KeyNotFound(f"{item['key']}: there is no such file; take it out of keys when it is archived already")
-    raise KeyNotFound(f"{item['key']}: there is no key; make it with private_key first")
+        raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
+    raise KeyNotFound(f"{item['key']}: there is no key; generate it with private_key first")
 
 
 def check_repeated(existing: list[tuple[dict, KeyFacts]]) -> None:

@@ -85,7 +85,7 @@ def _describe(path: str, is_new: bool, check_mode: bool) -> dict:
 def _find_certificate(params: dict, files: list[_files.NewFile], name: str) -> Any:
     """The certificate of this option, which is there or about to be written."""
     if params.get(name) is None:
-        raise OptionError(f"{name}: is missing, and {name.replace('_certificate', '_key')} is to be tried with it")
+        raise OptionError(f"{name}: is missing, but is required to test {name.replace('_certificate', '_key')}")
     made = [file.content for file in files if file.path == params[name]]
     return _load_certificate(made[0] if made else _files.read_file(params[name], KEY_FILE_LIMIT), name)
 
@@ -93,7 +93,7 @@ def _find_certificate(params: dict, files: list[_files.NewFile], name: str) -> A
 def _choose_purposes(params: dict) -> list[str]:
     has_both = [params.get(f"wrapping_{what}") is not None for what in ("request", "certificate")]
     if has_both[0] != has_both[1]:
-        raise OptionError("wrapping_certificate: it goes with wrapping_request; give both or none")
+        raise OptionError("wrapping_certificate: it must be used together with wrapping_request; give both or neither")
     wrapping = ["wrapping"] if has_both[0] else []
     return ["signing", "encryption", *wrapping]
 
@@ -110,7 +110,7 @@ def _check_kept(params: dict, missing: list[str]) -> None:
         ids = [identity.key_id_of_public_key(request.public_key()) for request in (asked, kept)]
         if ids[0] != ids[1]:
             raise OptionError(
-                f"{name}: the certificate at {params[name]} is for another key than {purpose}_request; when the agent "
+                f"{name}: the certificate at {params[name]} is for another key than {purpose}_request; if the agent "
                 "has new keys, move its old certificates away"
             )
 
@@ -134,7 +134,8 @@ def _issue(params: dict, missing: list[str], key: Any) -> list[_files.NewFile]:
     for number, (purpose, key_id) in enumerate(key_ids.items()):
         if key_id in list(key_ids.values())[:number]:
             raise OptionError(
-                f"{purpose}_request: it is for a key that has another task; an agent's keys are different"
+                f"{purpose}_request: its key is already used for another purpose; an agent needs a separate key for "
+                "each"
             )
     kept = None if "signing_certificate" in missing else _find_certificate(params, [], "signing_certificate")
     issuer = (kept or requests["signing"]).subject
@@ -149,10 +150,10 @@ def _issue(params: dict, missing: list[str], key: Any) -> list[_files.NewFile]:
 def _request(path: str, option: str) -> x509.CertificateSigningRequest:
     existing = _files.read_existing(path, KEY_FILE_LIMIT)
     if existing is None:
-        raise KeyNotFound(f"{option}: there is no request at {path}; make it with csr first")
+        raise KeyNotFound(f"{option}: there is no CSR at {path}; create it with csr first")
     request = _request_in(existing.content, option)
     if not request_profiles.is_sound(request):
-        raise OptionError(f"{option}: its signature does not verify; make it anew with csr")
+        raise OptionError(f"{option}: its signature does not verify; create it again with csr")
     return request
 
 
@@ -171,7 +172,9 @@ def _parse(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ..
     except FormatError as error:
         raise FormatError(f"{option}: {error}") from error
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise FormatError(f"{option}: it is not what this option names, in PEM, or its key is not supported") from error
+        raise FormatError(
+            f"{option}: it is not a valid PEM file of the expected kind, or its key type is unsupported"
+        ) from error
     return parsed
 
 

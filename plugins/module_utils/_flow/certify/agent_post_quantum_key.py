@@ -55,8 +55,9 @@ def run(task: HostTask) -> FlowResult:
     rows[1]["certificate"] = _read_kept(params["certificate"], certificate.content) if certificate else None
     if certificate and not existing:
         raise OptionError(
-            f"certificate: {params['certificate']} exists without its key, {params['key']}. Put the key back. If it is "
-            "lost, make all keys anew in another folder, and have the agent replaced (docs/reference/agents.md)"
+            f"certificate: {params['certificate']} exists without its key, {params['key']}. Restore the key. If it is "
+            "lost, generate all keys again in another directory, and have the agent replaced "
+            "(docs/reference/agents.md)"
         )
     new: list[_files.NewFile] = []
     try:
@@ -72,7 +73,7 @@ def run(task: HostTask) -> FlowResult:
         if params["required"]:
             raise
         if certificate:  # it is handed over as it is
-            return FlowResult(False, rows, warnings=[f"the post-quantum key was not looked at: {error}"])
+            return FlowResult(False, rows, warnings=[f"the post-quantum key was not checked: {error}"])
         return FlowResult(False, [], warnings=[f"the agent has no post-quantum key: {error}"])
     if new and not task.check_mode:
         _files.write_new(new)
@@ -109,7 +110,8 @@ def _require_same_key(content: bytes, key: Any) -> None:
         raise OptionError(f"certificate: {error}") from error
     if recipient.public_key != post_quantum_keys.encode_public_key(key):
         raise OptionError(
-            "certificate: it is for another key than that file has; when the key is new, move the old one away"
+            "certificate: it is for another key than the one in the key file; if the key is new, move the old "
+            "certificate away"
         )
 
 

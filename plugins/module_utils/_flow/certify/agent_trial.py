@@ -31,7 +31,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_REMEDY = "Nothing was certified. Use another card, or on an OpenPGP card a key on the curve P-256, or a key in a file"
+_REMEDY = "No certificate was issued. Use another card, a P-256 key on an OpenPGP card, or a key in a file"
 
 
 def try_share(option: str, certificate: Any, key: Any) -> None:
@@ -46,11 +46,13 @@ def try_share(option: str, certificate: Any, key: Any) -> None:
     try:
         opened = cms_open.open_with_key(cms_seal.seal_to_certificate(text, recipient), key, recipient)
     except (OpenError, TokenError) as error:
-        raise OpenError(f"{option}: this key opens no share that is sealed to its certificate. {_REMEDY}") from error
+        raise OpenError(
+            f"{option}: this key cannot decrypt a test share encrypted to its certificate. {_REMEDY}"
+        ) from error
     except FormatError as error:
-        raise OpenError(f"{option}: no share can be sealed to its certificate: {error}") from error
+        raise OpenError(f"{option}: no share can be encrypted to its certificate: {error}") from error
     if opened != text:
-        raise OpenError(f"{option}: this key opens another text than was sealed. {_REMEDY}")
+        raise OpenError(f"{option}: this key decrypts the test data incorrectly. {_REMEDY}")
 
 
 def try_session_key(option: str, certificate: Any, key: Any) -> None:
@@ -61,6 +63,6 @@ def try_session_key(option: str, certificate: Any, key: Any) -> None:
         try:
             opened = key.decrypt(public_key.encrypt(text, method), method)
         except (ValueError, TokenError) as error:
-            raise OpenError(f"{option}: this key opens no session key of a token. {_REMEDY}") from error
+            raise OpenError(f"{option}: this key cannot unwrap a token's session key. {_REMEDY}") from error
         if opened != text:
-            raise OpenError(f"{option}: this key opens another text than was sealed. {_REMEDY}")
+            raise OpenError(f"{option}: this key decrypts the test data incorrectly. {_REMEDY}")

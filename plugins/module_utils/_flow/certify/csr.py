@@ -150,13 +150,13 @@ def _request(task: HostTask, planned: Sequence[_Planned]) -> FlowResult:
 def _check_paths(items: Sequence[dict]) -> None:
     """Raise OptionError unless every request has an absolute path of its own, which is no key's."""
     files = [item["key"] for item in items if not reference.is_token(item["key"])]
-    taken = {os.path.realpath(reference.parse_path(key).path): "is the file of a key" for key in files}
+    taken = {os.path.realpath(reference.parse_path(key).path): "is a key file" for key in files}
     for item in items:
         if not os.path.isabs(item["path"]):
             raise OptionError(f"path: {item['path']!r} is not an absolute path")
         place = os.path.realpath(item["path"])
         if place in taken:
-            raise OptionError(f"path: {item['path']} {taken[place]}; give each request a file of its own")
+            raise OptionError(f"path: {item['path']} {taken[place]}; give each CSR a file of its own")
         taken[place] = "is named twice"
 
 
@@ -194,7 +194,9 @@ def _read_mode(text: str | None) -> int | None:
     except ValueError as error:
         raise OptionError("mode: is not octal; write it in quotes, like '0644'") from error
     if mode & ~_MODE or not mode & 0o400:
-        raise OptionError("mode: a request is read by its owner and written by nobody else; use '0644' or '0640'")
+        raise OptionError(
+            "mode: a CSR must be readable by its owner and not writable by anyone else; use '0644' or '0640'"
+        )
     return mode
 
 
@@ -264,7 +266,7 @@ def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> dict:
 
 
 def _compare(plan: _Planned) -> dict:
-    after = plan.content.facts() if plan.content else {"key_id": "of a key that is not made yet"}
+    after = plan.content.facts() if plan.content else {"key_id": "of a key that is not generated yet"}
     before = plan.before.facts() if plan.before else {}
     if plan.existing:
         before = {

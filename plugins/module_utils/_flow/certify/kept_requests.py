@@ -33,11 +33,10 @@ def check_request(request: dict, usage: str, algorithm: str) -> None:
         OptionError: it is wrong, or such keys have no request of this kind.
     """
     if usage not in NONSIGNING:
-        raise OptionError(f"request: a key of the usage {usage} signs its requests itself, at any time: use csr")
+        raise OptionError(f"request: a key of the usage {usage} can sign a CSR at any time: use csr")
     if can_only_agree(algorithm):
         raise OptionError(
-            f"request: a key of the type {algorithm} cannot sign a request; have its certificate issued from its "
-            "public key"
+            f"request: a key of the type {algorithm} cannot sign a CSR; have its certificate issued from its public key"
         )
     read_wanted(request, usage, "0" * 64, algorithm)
 

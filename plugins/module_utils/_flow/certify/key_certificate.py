@@ -158,9 +158,9 @@ def _check_kind(found: CertificateFile | None, path: str, kind: str) -> Certific
     content = found.file.content
     # What a killed program has left of a certificate counts as none.
     if found.problem and content.strip() and not content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
-        raise FileError(f"{path}: there is no {kind} in it; it is not touched, so name another path")
+        raise FileError(f"{path}: it contains no {kind}, so it is not overwritten; give another path")
     if pem.names_private_key(content) or any(part.kind != kind for part in found.parts):
-        raise FileError(f"{path}: there is more than a {kind} in it; it is not touched, so name another path")
+        raise FileError(f"{path}: it contains more than a {kind}, so it is not overwritten; give another path")
     return found
 
 

@@ -95,7 +95,9 @@ def _check_paths(items: Sequence[dict]) -> None:
         if not item["certificate"]:
             raise OptionError(f"{item['key']}: {option}: is copied from certificate, which is missing; give its path")
         if not os.path.isabs(path) or os.path.realpath(path) in taken:
-            raise OptionError(f"{item['key']}: {option}: {path} must be an absolute path that no other file has")
+            raise OptionError(
+                f"{item['key']}: {option}: {path} must be an absolute path that is not used for another file"
+            )
         taken.add(os.path.realpath(path))
 
 
@@ -110,7 +112,7 @@ def _look(item: dict, warnings: list[str]) -> _Key:
     if not key_id or (item["certificate"] and not certificates):
         return _Key(item, key_id)
     if certificates and certificates[0].key_id != key_id:
-        warnings.append(f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is told")
+        warnings.append(f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is notified")
         return _Key(item, key_id)
     ders = [certificate.der for certificate in certificates]
     version = canonical.hash_bytes(b"".join([key_id.encode(), *ders]))
@@ -145,7 +147,9 @@ def _read_copy(path: str) -> CertificateFile | None:
     content = found.file.content
     has_more = any(piece.label not in pem.CERTIFICATE for piece in pem.split(content))
     if os.path.islink(path) or has_more or (content.strip() and not found.certificates):
-        raise FileError(f"{path}: it is a link or holds more than certificates, and is not touched; name another path")
+        raise FileError(
+            f"{path}: it is a link or holds more than certificates, and is not overwritten; give another path"
+        )
     return found
 
 

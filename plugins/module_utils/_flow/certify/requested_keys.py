@@ -38,7 +38,7 @@ def read_key(item: dict, check_mode: bool, tokens: Any) -> Any:
     if not (key if on_token else os.path.lexists(path)):
         if check_mode:
             return None  # the same check run would have made it
-        raise KeyNotFound("there is no key; make it with private_key first")
+        raise KeyNotFound("there is no key; generate it with private_key first")
     return key or key_bundles.load(read_content(path), item["passphrase"])
 
 
@@ -62,7 +62,7 @@ def statement_of(item: dict, key: Any, tokens: Any) -> Any:
     options = item.get("possession")
     if not _algorithms.can_only_agree(key.facts.algorithm):
         if options is not None:
-            raise OptionError("possession: this key signs its request itself; leave it out")
+            raise OptionError("possession: this key can sign its own CSR; omit the option")
         return None
     if options is None:
         raise AssertionError("usage_of has refused this key")
@@ -87,12 +87,12 @@ def usage_of(item: dict, key: Any) -> str:
     declared = item["usage"]
     bound = key.facts.bound_usage if isinstance(key, PrivateKey) else key.usage(declared)
     if bound == CONFLICT:
-        raise OptionError("the key carries several usages at once; one key has one usage, so make a new one")
+        raise OptionError("the key states several usages, but a key must have only one; generate a new key")
     if bound and declared and bound != declared:
-        raise OptionError(f"usage: is {declared}, and the key carries {bound}; leave the option out, or name that one")
+        raise OptionError(f"usage: is {declared}, but the key states {bound}; omit the option, or give that usage")
     usage = bound or declared or _algorithms.find_usage_of_type(key.facts.algorithm)
     if usage is None:
-        raise OptionError("usage: is missing, and the key carries none; say what the key is for")
+        raise OptionError("usage: is missing, and the key states none; say what the key is for")
     _check_can_request(usage, key.facts.algorithm, item.get("possession") is not None)
     return usage
 
@@ -101,12 +101,12 @@ def _check_can_request(usage: str, algorithm: str, is_stated: bool) -> None:
     _algorithms.check_usage(usage, algorithm)
     if _algorithms.can_only_agree(algorithm) and not is_stated:
         raise AlgorithmError(
-            f"a key of the type {algorithm} cannot sign, and so cannot sign a certificate request. Name another key of "
-            "the same owner in possession, or have the certificate issued from its public key alone, which "
-            "private_key_info returns as public_key"
+            f"a key of the type {algorithm} cannot sign, and so cannot sign a CSR. Name another key of the same owner "
+            "in possession, or have the certificate issued from its public key alone, which private_key_info returns "
+            "as public_key"
         )
     if algorithm.startswith("rsa-") and int(algorithm[4:]) < 2048:
-        raise AlgorithmError(f"the key is too weak ({algorithm}) to be certified; make one of at least rsa-2048")
+        raise AlgorithmError(f"the key is too weak ({algorithm}) to be certified; generate one of at least rsa-2048")
 
 
 def check_archived(item: dict, key: Any, usage: str, state_dir: str, check_mode: bool) -> str | None:
@@ -121,7 +121,7 @@ def check_archived(item: dict, key: Any, usage: str, state_dir: str, check_mode:
         return None
     reason = "is not archived" if receipt is None else f"is archived with the usage {receipt.usage}, not {usage}"
     message = (
-        f"the key {reason} (no receipt in {state_dir}), so it is not certified: what is encrypted to it could be lost "
+        f"the key {reason} (no receipt in {state_dir}), so it is not certified: data encrypted to it could be lost "
         "with it. Archive it with key_archive, or give require_receipt: false"
     )
     if check_mode:

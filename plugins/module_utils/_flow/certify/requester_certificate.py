@@ -67,15 +67,13 @@ def _judge_issued(path: str, is_own: bool, end: datetime.datetime, now: datetime
     """
     if not is_own:
         raise OptionError(
-            f"certificate: the one at {path} is for another key than key. Have a new one issued, or move it away: then "
-            "a self-signed one is made"
+            f"certificate: the one at {path} is for another key than the option key names. Have a new one issued, or "
+            "move it away to get a self-signed one"
         )
     if end - now > datetime.timedelta(days=_RENEWED):
         return []
-    verb = "ends" if end > now else "ended"
-    return [
-        f"the requester's certificate {path} {verb} on {times.write_time(end)}; have a new one issued by its authority"
-    ]
+    verb = "expires" if end > now else "expired"
+    return [f"the requester's certificate {path} {verb} on {times.write_time(end)}; have a new one issued by its CA"]
 
 
 def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:

@@ -90,18 +90,19 @@ class TokenKey:
             return request_profiles.read_wanted(item, usage, facts.key_id, facts.algorithm)
         if self.kept is None:
             raise OptionError(
-                "the key was made without its request, and its token lets it sign none later. Have its certificate "
-                "issued from its public key (private_key_info returns it), or make a key with request: in private_key"
+                "the key was generated without a CSR, and its token does not let it sign one now. Have its "
+                "certificate issued from its public key (private_key_info returns it), or generate a key with "
+                "request: in private_key"
             )
         if item.get("challenge_password"):
-            raise OptionError("challenge_password: the token lets this key sign no further CSR; omit the option")
+            raise OptionError("challenge_password: the token does not let this key sign another CSR; omit the option")
         if not any(item.get(name) for name in _CONTENT):
             return self.kept[1]
         wanted = request_profiles.read_wanted(item, usage, facts.key_id, facts.algorithm)
         if self.kept[1] not in (wanted, request_profiles.omit_derived_emails(wanted, item)):
             raise OptionError(
-                f"subject: the request that was made with this key says {_show(self.kept[1])}; its token lets it sign "
-                "no other. Ask for the same, or leave the options out, or replace the key"
+                f"subject: the CSR that was created with this key has {_show(self.kept[1])}, and its token does not "
+                "let it sign another. Give the same values, omit the options, or replace the key"
             )
         return self.kept[1]
 
@@ -171,7 +172,7 @@ class TokenKeys:
         with named(options["key"]):
             key = self.key(options)
             if key is None:
-                raise KeyNotFound("there is no such key on the token; make it with private_key first")
+                raise KeyNotFound("there is no such key on the token; generate it with private_key first")
             if key.facts.bound_usage not in usages.SIGNING:
                 raise OptionError("possession.key: its token does not let it sign")
         facts, handle = key.facts, key.handle
@@ -200,5 +201,5 @@ class TokenKeys:
             return TokenKey(facts, pair.private.handle, on_card=True)
         kept = self._kept.read(facts.key_id)
         if kept is not None and (kept[1] is None or kept[1].key_id != facts.key_id):
-            raise StateError(f"the kept request of the key {facts.key_id[:16]}... is damaged; remove it from {kept[2]}")
+            raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {kept[2]}")
         return TokenKey(facts, pair.private.handle, kept=kept[:2] if kept else None)

@@ -24,7 +24,7 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
     """Write a file for each token. Directories that exist keep their modes."""
     if not os.path.isdir(webroot):
         raise OptionError(
-            f"acme.webroot: {webroot} is not a directory on this host. Name the one that the web server serves"
+            f"acme.webroot: {webroot} is not a directory on this host. Give the directory that the web server serves"
         )
     directory = os.path.join(webroot, _DIRECTORY)
     umask = os.umask(0o022)

@@ -45,7 +45,7 @@ def run(task: HostTask) -> FlowResult:
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
         signer = key_id_of_private_key(signing_key)
         if key_id_of_certificate(decision.requester_certificate) == signer:  # 2
-            raise RequesterApproves(f"agent {params['agent']!r} asked for this itself and cannot approve it")
+            raise RequesterApproves(f"agent {params['agent']!r} requested this decision and cannot approve it")
         own = [agent_id for agent_id, signer_id in relay["agents"].items() if signer_id == signer]
         if not own:
             raise AgentUnknown(f"no record of these keys names an agent {params['agent']!r} with this signing key")
@@ -69,8 +69,8 @@ def _check_layers(task: HostTask) -> FlowResult:
     load = keys_of_agent.choose_post_quantum_key(task.params, "signing_key")
     if load is None:
         raise OptionError(
-            "post_quantum_key: is missing; this decision is about shares with a layer that only this key takes off. "
-            "Name its file; if it is lost, have the agent replaced (docs/reference/agents.md)"
+            "post_quantum_key: is missing; this decision concerns shares with a post-quantum layer that only this "
+            "key can decrypt. Give its path; if it is lost, have the agent replaced (docs/reference/agents.md)"
         )
     key = load()
     for digest, text in task.relay["shares"].items():

@@ -50,7 +50,7 @@ def read(params: dict) -> Places:
         paths = [read_path(item[name], f"sources[{number}].{name}") for name in ("src", "dest")]
         files = tuple(item.get("files") or ())
         if files and item["kind"] != "ntfs":
-            raise OptionError(f"sources[{number}].files: only files of an NTFS volume are chosen so; say kind: ntfs")
+            raise OptionError(f"sources[{number}].files: applies only to an NTFS volume; set kind: ntfs")
         sources.append(Source(paths[0], paths[1], item["kind"], files))
     report, overview, seal = (params.get(name) for name in ("report", "overview", "seal"))
     places = Places(
@@ -71,7 +71,7 @@ def read_path(path: str, option: str) -> str:
         OptionError: it is not absolute.
     """
     if not os.path.isabs(path) or "\0" in path or "\n" in path or ".." in path.split("/"):
-        raise OptionError(f"{option}: write an absolute path, without '..'")
+        raise OptionError(f"{option}: give an absolute path, without '..'")
     return "/" + os.path.normpath(path).lstrip("/")
 
 
@@ -97,7 +97,7 @@ def _find_written(places: Places) -> dict[str, str]:
     options: dict[str, str] = {}
     for option, path in named:
         if path in options:
-            raise OptionError(f"{option}: {path} is also the place of {options[path]}; name another one")
+            raise OptionError(f"{option}: {path} is also the path of {options[path]}; give another path")
         options[path] = option
     return options
 
@@ -107,10 +107,10 @@ def _require_apart(read_from: dict[str, str], written_to: dict[str, str]) -> Non
         for path, option in inner.items():
             for above in _list_ancestors(path):
                 if above in others and not (inner is others and above == path):
-                    how = "is also" if above == path else f"lies in {above}, which is"
+                    how = "is also" if above == path else f"is inside {above}, which is"
                     raise OptionError(
-                        f"{option}: {path} {how} {others[above]}; nothing is written over what is read, over another "
-                        "output, or into one of them: name another place"
+                        f"{option}: {path} {how} {others[above]}; an output must not overlap an input or another "
+                        "output, so give another path"
                     )
 
 

@@ -64,12 +64,12 @@ def _run(task: HostTask, places: data_places.Places) -> FlowResult:
 def _list_outputs(task: HostTask, places: data_places.Places) -> list[str]:
     if places.folder is not None:
         request_id = task.params["request_id"]
-        return [f"folder {places.folder}", *([f"request {request_id}"] if request_id else [])]
+        return [f"directory {places.folder}", *([f"request {request_id}"] if request_id else [])]
     return ["\0".join(sorted(source.dest for source in places.sources))]
 
 
 def _explain_blocked(dummy: str, holder: str) -> StateError:
     return StateError(
-        f"another run works on the same data ({holder}; its controller may be gone). Wait for its end, or end it, and "
-        "run again"
+        f"another run is working on the same data ({holder}; its controller may be gone). Wait for it to finish, or "
+        "stop it, and run again"
     )

@@ -86,8 +86,8 @@ class Report:
         state = streamed_output.read_state_at(self._path)
         if state is not None and state not in self._read_known():
             raise FileError(
-                f"{self._option}: {self._path} exists, and no earlier run left it as it is; name another place, or "
-                "move it away"
+                f"{self._option}: {self._path} exists, and is not the unmodified output of an earlier run; give "
+                "another path, or move it away"
             )
         return state
 

@@ -55,7 +55,7 @@ def _recognise(path: str) -> str:
     if not begin:
         raise DataDamaged(f"{path}: it is empty; copy it again, or leave it out")
     if not kind:
-        raise DataDamaged(f"{path}: it is no mail, mailbox or CMS file that is recognised; say what it is with kind")
+        raise DataDamaged(f"{path}: it is not recognised as a message, mailbox or CMS file; give its format with kind")
     return kind
 
 

@@ -77,7 +77,7 @@ def _read(item: dict, option: str, files: KeyReader, known: list[bytes]) -> Any:
 def _check_options(item: dict, option: str) -> None:
     on_token = reference.is_token(item["key"])
     if on_token and item["passphrase"] is not None:
-        raise OptionError(f"{option}.passphrase: the key is on a token, which has a PIN: give pin")
+        raise OptionError(f"{option}.passphrase: the key is on a token, which takes a PIN: give pin")
     if not on_token and item["pin"] is not None:
         raise OptionError(f"{option}.pin: the key is a file, which may have a passphrase: give passphrase")
 

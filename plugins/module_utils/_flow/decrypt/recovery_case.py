@@ -113,7 +113,7 @@ def run(task: HostTask, places: Places) -> FlowResult:
     if sources:
         sealed_folder.check_free(seal.folder, [*(source.dest for source in sources), *_list_reports(places)])
     elif not task.check_mode:  # which asks then whether the keys come back, whatever an earlier run left
-        raise OptionError("sources: name what is to be decrypted and sealed; without any there is only check mode")
+        raise OptionError("sources: give the data to decrypt and seal; it can be omitted only in check mode")
     work = Work(task, places)
     work.look()
     with contextlib.ExitStack() as opened:  # 3
@@ -160,7 +160,7 @@ def _read_seal(options: dict, places: Places) -> _Seal:
     folder = str(places.folder)
     for source in places.sources:
         if not source.dest.startswith(folder + "/"):
-            raise OptionError(f"sources: the output {source.dest} must lie in {folder}, which is sealed")
+            raise OptionError(f"sources: the output {source.dest} must be inside {folder}, which is sealed")
     signing_key = read_private_key(options["signing_key"], options["signing_key_passphrase"], "seal.signing_key")
     certificate = read_certificate(options["signing_certificate"], "seal.signing_certificate")
     if certificate is None or key_id_of_certificate(certificate) != key_id_of_private_key(signing_key):
@@ -178,7 +178,8 @@ def _require_requester(certificate: bytes, seal: _Seal) -> None:
     """Raise RequestMismatch unless the summary is signed with the key that signed the request."""
     if key_id_of_certificate(certificate) != key_id_of_certificate(seal.certificate):
         raise RequestMismatch(
-            "seal.signing_key: another requester made the request; sign the summary with the key that signed it"
+            "seal.signing_key: another requester created the recovery request; sign the summary with the key that "
+            "signed it"
         )
 
 
@@ -187,13 +188,17 @@ def _report_sealed(seal: _Seal, request_id: str, sources: Sequence[Source], is_o
         # A requester's key is rotated in its time. Of a request, the event log knows which summary is the true one.
         verified = sealed_folder.verify(seal.folder, None if request_id else seal.certificate)
     except FormatError as error:
-        raise StateError(f"{seal.folder} is sealed, and its summary is not this requester's: {error}") from error
+        raise StateError(
+            f"{seal.folder} is sealed, and its summary was not signed by this requester: {error}"
+        ) from error
     if verified.problems:
-        raise StateError(f"{seal.folder} is not as it was sealed: {'; '.join(verified.problems)}")
+        raise StateError(f"{seal.folder} has changed since it was sealed: {'; '.join(verified.problems)}")
     rows = {(row["src"], row["dest"]): row for row in verified.summary["sources"]}
     wanted = [(_as_text(source.src), _as_text(source.dest)) for source in sources]
     if verified.summary["request_id"] != request_id or set(rows) != set(wanted):
-        raise StateError(f"{seal.folder} is sealed for another request, or with other sources: name another folder")
+        raise StateError(
+            f"{seal.folder} is sealed for another recovery request, or with other sources: give another directory"
+        )
     signed_by = key_id_of_certificate(verified.signer)
     other = signed_by if signed_by != key_id_of_certificate(seal.certificate) else ""
     relay = {"unclosed": is_open, "summary": verified.digest, "other_signer": other}
@@ -215,7 +220,9 @@ def _recover_keys(task: HostTask, state_dir: str, request_id: str) -> _Keys:
     for key_id in opened.request.key_ids:
         try:
             if key_id not in task.relay["keys"]:
-                raise RequestMismatch("the vault's copy of the request does not ask for it: it was changed")
+                raise RequestMismatch(
+                    "the vault's copy of the recovery request was altered and does not include this key"
+                )
             opened_key = opened_keys.open_key(key_id, opened, task.relay)
         except (RecoveryError, Refusal, FormatError) as error:
             failures.append(error)

@@ -131,9 +131,9 @@ class Work:
         if count:
             first = next(iter(self._obstacles.values())).obstacle
             raise HostError(
-                f"{count} item{'s' * (count > 1)} met an obstacle of this host, and nothing was sealed; the first: "
-                f"{first}. Remove the obstacle, or leave that source out, and run again: what came out stays, and a "
-                "request stays open"
+                f"{count} item{'s' * (count > 1)} failed because of a problem on this host, so nothing was sealed; "
+                f"the first: {first}. Fix the problem, or leave that source out, and run again: the output so far is "
+                "kept, and a recovery request stays open"
             )
 
     def result(self) -> FlowResult:

@@ -91,7 +91,7 @@ def read_wishes(items: Sequence[dict]) -> list[Wish]:
     read = {os.path.realpath(path) for item in items for key in item["keys"] for path in _files_of(key)}
     for path in written:
         if os.path.realpath(path) in read:
-            raise OptionError(f"exports: {path} would be overwritten, and is read as a key or certificate")
+            raise OptionError(f"exports: {path} would be overwritten, but is also read as a key or certificate")
     return wishes
 
 
@@ -105,20 +105,18 @@ def _read_wish(item: dict) -> Wish:
     for key in item["keys"]:
         if reference.is_token(key["key"]):
             raise KeyReferenceError(
-                "key: a key on a token never leaves it in the clear, so it is not exported; archive it, and recover it "
-                "into the other token"
+                "key: a key on a token never leaves it in plaintext, so it cannot be exported; archive it, and "
+                "recover it into the other token"
             )
     _check_provider(item)
     if item["format"] == "token":
         return _read_token_wish(item)
     if item["pin"] is not None or item["extractable"]:
-        raise OptionError(
-            "pin, extractable: they say something about tokens only; leave them out, or give format: token"
-        )
+        raise OptionError("pin, extractable: these options apply only to tokens; leave them out, or give format: token")
     if item["format"] == "pkcs8":
         _check_pkcs8(item)
     if item["mac"] == PBMAC1 and (item["format"], item["profile"]) != ("pkcs12", "modern"):
-        raise OptionError("mac: pbmac1 is for format: pkcs12 with profile: modern")
+        raise OptionError("mac: pbmac1 requires format: pkcs12 with profile: modern")
     wish = Wish(
         item=item,
         dest=_read_path(item["dest"], "dest"),
@@ -137,7 +135,7 @@ def _read_wish(item: dict) -> Wish:
 def _read_token_wish(item: dict) -> Wish:
     for option in ("password", "password_to", "encrypt_to", "owner", "group"):
         if item[option] is not None:
-            raise OptionError(f"{option}: it says nothing about a key on a token; leave it out")
+            raise OptionError(f"{option}: it does not apply to a key on a token; leave it out")
     if not reference.is_token(item["dest"]) or len(item["keys"]) != 1:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
     reference.parse(item["dest"])
@@ -171,14 +169,14 @@ def _read_path(text: str, option: str) -> str:
 def _read_handover(item: dict) -> Handover | None:
     to = item["password_to"]
     if (item["password"] is None) == (to is None):
-        raise OptionError("password: give a password, or password_to for one that is generated; one of the two")
+        raise OptionError("password: give either password, or password_to to have one generated")
     if to is None:
         passwords.check(item["password"])
         return None
     if (to["dest"] is None) != bool(to["vault"]):
-        raise OptionError("password_to: give dest for a file on this host, or vault: true; one of the two")
+        raise OptionError("password_to: give either dest, for a file on this host, or vault: true")
     if (to["certificate"] is None) == (to["public_key"] is None):
-        raise OptionError("password_to: give the owner's certificate or public_key; one of the two")
+        raise OptionError("password_to: give either the owner's certificate or public_key")
     if to["certificate"] is not None:
         recipient = _read_certificate(to["certificate"], "password_to.certificate")
     else:
@@ -201,8 +199,8 @@ def _read_public_key(text: str) -> bytes:
         cms_parts.read_key_recipient(data)
     except (ValueError, TypeError, UnsupportedAlgorithm, FormatError) as error:
         raise OptionError(
-            "password_to.public_key: is no PEM public key (BEGIN PUBLIC KEY) that can be sealed to: RSA of at least "
-            "2048 bits, or P-256, P-384 or P-521"
+            "password_to.public_key: is not a PEM public key (BEGIN PUBLIC KEY) that is suitable for encryption: RSA "
+            "of at least 2048 bits, or P-256, P-384 or P-521"
         ) from error
     return data
 

@@ -106,7 +106,9 @@ def _warn_of_bare_keys(wish: Wish, sources: Sequence[Source]) -> tuple[str, ...]
     bare = [source.item["key"] for source in sources if source.facts and source.certificate is None]
     if wish.format != "pkcs12" or not bare:
         return ()
-    return (f"{wish.dest}: {', '.join(bare)} goes without a certificate, and most programs import no such key",)
+    return (
+        f"{wish.dest}: {', '.join(bare)} is exported without a certificate, and most programs cannot import such a key",
+    )
 
 
 def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
@@ -127,12 +129,12 @@ def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
     present = [key for key in plan.facts["keys"] if key["key_id"] not in {source.key_id for source in gone}]
     if wanted != had or differs or any(key not in newest.facts["keys"] for key in present):
         raise KeyNotFound(
-            f"{gone[0].item['key']}: the key was exported to {plan.wish.dest} before and is not on this host any more; "
-            f"what is wanted now is something else ({', '.join(differs) or 'keys'}), so recover the key, or leave the "
-            "export as it was"
+            f"{gone[0].item['key']}: the key was exported to {plan.wish.dest} earlier and is no longer on this host; "
+            f"the requested export differs ({', '.join(differs) or 'keys'}), so recover the key, or leave the export "
+            "as it was"
         )
     same = plan.existing is not None and canonical.hash_bytes(plan.existing.content) == newest.digest
-    warning = f"{plan.wish.dest}: it was taken away, or changed, since its key was exported and left this host"
+    warning = f"{plan.wish.dest}: it was removed or changed after its key was exported and deleted from this host"
     return replace(plan, action="delivered", facts=newest.facts, warnings=() if same else (warning,))
 
 
@@ -150,8 +152,8 @@ def _read_message(wish: Wish, known: tuple[Made, ...]) -> ExistingFile | None:
     mine = {export.password_digest for export in known}
     if existing is not None and canonical.hash_bytes(existing.content) not in mine and not wish.item["force"]:
         raise KeyExists(
-            f"password_to.dest: {wish.handover.dest} is no message of this module for {wish.dest}; it stays: name "
-            "another place, or give force: true"
+            f"password_to.dest: {wish.handover.dest} is not a password message that this module wrote for "
+            f"{wish.dest}, so it is not overwritten; give another path, or give force: true"
         )
     return existing
 
@@ -165,7 +167,10 @@ def _require_no_working_key(path: str, existing: ExistingFile) -> None:
         with contextlib.suppress(WrongPassphrase, KeyUnreadable):
             working = key_file.facts_of(content, None) is not None
     if working:
-        raise KeyExists(f"{path}: it is a private key and no export; it stays: name another place, or move it away")
+        raise KeyExists(
+            f"{path}: it is a private key rather than an export, so it is not overwritten; give another path, or move "
+            "it away"
+        )
 
 
 def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> dict | None:
@@ -182,8 +187,8 @@ def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> 
         if wish.item["force"]:
             return None
         raise KeyExists(
-            f"{wish.dest}: it is no file that this host made, and cannot be opened to compare it; it stays: "
-            "move it away, or give force: true"
+            f"{wish.dest}: it was not created by this host and cannot be decrypted for comparison, so it is not "
+            "overwritten; move it away, or give force: true"
         )
     try:
         return _open(wish, existing.content)
@@ -192,7 +197,8 @@ def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> 
             return None
         first = "give its password" if isinstance(error, WrongPassphrase) else "name another file"
         raise type(error)(
-            f"dest: {wish.dest}: {error}. It stays: {first}, move it away, or give force: true to replace it"
+            f"dest: {wish.dest}: {error}. It is not overwritten: {first}, move it away, or give force: true to "
+            "replace it"
         ) from error
 
 
@@ -202,7 +208,7 @@ def _open(wish: Wish, content: bytes) -> dict:
     if wish.format == "pkcs8":
         facts = key_file.facts_of(content, password)
         if facts.container != "encrypted-pkcs8":
-            raise KeyUnreadable("it is no encrypted PKCS#8")
+            raise KeyUnreadable("it is not encrypted PKCS#8")
         encrypted = pem.read_private_key_block(content).content if pem.looks_like_pem(content) else content
         scheme = export_profiles.scheme_of(der.read_sequence(encrypted)[0].whole)
         key = {"key_id": facts.key_id, "certificate": None, "friendly_name": None}

@@ -105,7 +105,7 @@ def read_sources(
     for wish, made in zip(wishes, known):
         of_wish = [next(judged) or _recall(item, made, check) for item in wish.item["keys"]]
         sources.append(_add_names(of_wish))
-    return sources, [f"not looked at for evidence: {text}" for text in gathered.not_looked_at]
+    return sources, [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
 
 
 def _find_place(item: dict) -> tuple[str, str | None]:
@@ -124,7 +124,7 @@ def _judge(wish: Wish, item: dict, evidence: Evidence, allowed: Sequence[str]) -
     facts = evidence.facts
     if wish.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
         raise AlgorithmError(
-            f"{item['key']}: hardly any program takes {facts.algorithm} from PKCS#12; give format: pkcs8"
+            f"{item['key']}: few programs can import {facts.algorithm} from PKCS#12; give format: pkcs8"
         )
     chain = _read_chain(item)
     evidence = replace(evidence, nearby=(*evidence.nearby, *chain))
@@ -134,8 +134,8 @@ def _judge(wish: Wish, item: dict, evidence: Evidence, allowed: Sequence[str]) -
         signing = _find_signing_usage(wish, item, evidence, allowed)
         if signing is None:
             raise type(refusal)(
-                f"{item['key']}: it is not exported. {refusal} (What may not be archived is not exported; a signing "
-                "key goes into a token only, where the policy says so with export: token.)"
+                f"{item['key']}: it is not exported. {refusal} (A key that cannot be archived cannot be exported; a "
+                "signing key can only be moved into a token, if the policy sets export: token.)"
             ) from refusal
         usage = signing
     own = [certificate for certificate in evidence.named if certificate.kind == certificate_parts.CERTIFICATE]
@@ -187,14 +187,14 @@ def _add_names(sources: Sequence[Source]) -> list[Source]:
     for source in sources:
         name = source.item["friendly_name"]
         if name is not None and not (name.isprintable() and 1 <= len(name) <= _NAME_LIMIT):
-            raise OptionError(f"friendly_name: it has 1 to {_NAME_LIMIT} printable characters")
+            raise OptionError(f"friendly_name: it must have 1 to {_NAME_LIMIT} printable characters")
     names = [source.item["friendly_name"] or _make_default_name(source) for source in sources]
     named = []
     for source, name in zip(sources, names):
         # Java compares without case, so the number of the key goes behind names that are alike.
         alike = [other for other in names if other.lower() == name.lower()]
         if len(alike) > 1 and source.item["friendly_name"]:
-            raise OptionError(f"friendly_name: {name!r} is given twice; some tools would keep one of the keys")
+            raise OptionError(f"friendly_name: {name!r} is given twice; some tools would keep only one of the keys")
         named.append(replace(source, friendly_name=f"{name} {(source.key_id or '')[:8]}" if len(alike) > 1 else name))
     return named
 

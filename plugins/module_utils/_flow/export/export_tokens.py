@@ -81,7 +81,7 @@ class Cards:
     def _compare(self, wish: Wish, source: Source, key: objects.TokenObject, known: tuple[Made, ...]) -> dict:
         label = reference.parse(wish.dest).uri.label
         if label not in (None, key.label):
-            raise KeyExists(f"the token has this key already, and once is enough; name it object={key.label}")
+            raise KeyExists(f"the token already has this key; refer to it as object={key.label}")
         token_halves.prove(key)
         faults = (
             templates.find_faults(key.attributes, source.usage, bool(wish.item["extractable"])) if source.usage else []
@@ -89,8 +89,8 @@ class Cards:
         if faults:
             reasons = "; ".join(faults)
             raise KeyExists(
-                f"the token has this key already, and not as its usage {source.usage} needs it: {reasons}; remove it "
-                "there first"
+                f"the token already has this key, but not as its usage {source.usage} requires: {reasons}; remove it "
+                "from the token first"
             )
         facts = {"facts": known[-1].facts} if known and source.facts is None else {}
         return {"action": "kept" if source.facts else "delivered", **facts}
@@ -99,8 +99,8 @@ class Cards:
         if source.key_id is None:  # check mode
             return {"action": "created"}
         raise KeyNotFound(
-            f"{source.item['key']}: the key was brought into the token before, is not there any more, and not on this "
-            "host either; ask for it with keyops_request_places, and recover it first"
+            f"{source.item['key']}: the key was imported into the token earlier, but is no longer there or on this "
+            "host; request it with keyops_request_places, and recover it first"
         )
 
     def _require_free(self, wish: Wish, source: Source, token: OpenToken) -> None:
@@ -112,8 +112,8 @@ class Cards:
                 and not leftovers.is_part(key)
             ):
                 raise KeyExists(
-                    f"the token has another key {key.label!r} (ID {key.object_id}), which stays; give another object= "
-                    "or id=, or remove that key first"
+                    f"the token has another key {key.label!r} (ID {key.object_id}), which is not overwritten; give "
+                    "another object= or id=, or remove that key first"
                 )
 
     def _require_safe(self, wish: Wish, token: OpenToken) -> None:
@@ -124,8 +124,8 @@ class Cards:
         if broken:
             reasons = "; ".join(f"{finding.name} ({finding.detail})" for finding in broken)
             raise UnsafeTokenRefused(
-                f"the token does not keep what a signing key relies on: {reasons}. Give the owner another token, or "
-                "accept these findings by their names with accept_findings"
+                f"the token does not enforce the protections that a signing key requires: {reasons}. Give the owner "
+                "another token, or accept these findings by name with accept_findings"
             )
 
     def write(self, wish: Wish, source: Source, key: PrivateKey) -> None:

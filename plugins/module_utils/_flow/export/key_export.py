@@ -195,7 +195,7 @@ def _write(wish: Wish, path: str, content: bytes, seen: ExistingFile | None) -> 
     if seen is not None:
         _files.replace_all([file], [seen])
     elif not _files.write_new([file])[0]:
-        raise KeyExists(f"{path}: another process made a file there meanwhile; run again")
+        raise KeyExists(f"{path}: another process created a file there meanwhile; run again")
 
 
 # --- telling it --------------------------------------------------------------------------------------------------

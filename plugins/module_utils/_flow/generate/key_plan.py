@@ -168,7 +168,7 @@ def _read_wish(item: dict) -> Wish:
     for name, silent in (_OF_FILES if named.uri else _OF_TOKENS).items():
         if item.get(name, silent[0]) not in silent:
             kind = "a key file" if named.uri else "a key on a token"
-            raise OptionError(f"{name}: says something of {kind}, and this key is none; leave it out")
+            raise OptionError(f"{name}: applies only to {kind}; leave it out")
     check_new_passphrase(item["passphrase"])
     if item["certificate"] and not os.path.isabs(item["certificate"]):
         raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")
@@ -221,16 +221,16 @@ def _choose(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool)
         return Decision(wish, existing, "replace")
     if existing.usage == usage_attribute.CONFLICT and wish.regenerate == "fail":
         raise KeyExists(
-            f"{wish.key}: the existing key is bound to several usages, and one key has one usage. Make a second key at "
-            "another path (docs/reference/usage.md, Keys that sign and encrypt); regenerate: never keeps this one as "
-            "it is"
+            f"{wish.key}: the existing key is bound to several usages, but a key must have only one. Generate a "
+            "second key at another path (docs/reference/usage.md, Keys that sign and encrypt); regenerate: never "
+            "keeps this one as it is"
         )
     if differing and wish.regenerate == "fail":
         raise KeyExists(
-            f"{wish.key}: there is another key: {differing}. It is not overwritten. Change the options or the path; "
-            "regenerate: never keeps it as it is, partial_idempotence and full_idempotence replace it"
+            f"{wish.key}: the existing key does not match: {differing}. It is not overwritten. Change the options or "
+            "the path; regenerate: never keeps it as it is, partial_idempotence and full_idempotence replace it"
         )
-    remarks = [f"the key was kept although it is another one: {differing}"] if differing else []
+    remarks = [f"the key was kept although it does not match: {differing}"] if differing else []
     remarks += place.kept_open(wish, existing)
     warning = f"{wish.key}: {'; '.join(remarks)}" if remarks else None
     return Decision(wish, existing, "adjust" if place.adjusts(wish, existing) else "keep", warning)

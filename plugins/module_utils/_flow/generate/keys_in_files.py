@@ -89,7 +89,7 @@ class Files:
         """How the file protects the key, or states its usage, otherwise than wished."""
         unprotected = []
         if existing.usage is None:
-            unprotected.append("nothing shows its usage")
+            unprotected.append("its usage is unknown")
         if existing.facts.container not in ("pkcs8", "encrypted-pkcs8", "pkcs12"):
             unprotected.append(f"its file is in the {existing.facts.container} format, not PKCS#8")
         if unprotected and wish.regenerate != "full_idempotence":
@@ -108,7 +108,10 @@ class Files:
         mode = existing.present_file.mode
         if wish.mode is not None or not mode & ~WIDEST_MODE & 0o077:
             return []
-        return [f"its mode {mode:04o} opens the private key to everybody, and stays; give mode: '0600' to close it"]
+        return [
+            f"its mode {mode:04o} gives every user access to the private key, and was not changed; give mode: '0600' "
+            "to restrict it"
+        ]
 
     def check(self, decision: Decision) -> None:
         """Refuse what is not possible here, or would lose a key.
@@ -127,7 +130,10 @@ class Files:
         _require_archived_itself(decision)
         try:
             if decision.action in ("adjust", "replace", "remove") and os.path.islink(wish.path):
-                raise FileError(f"{wish.path}: it is a symbolic link, which is only read; name the file itself")
+                raise FileError(
+                    f"{wish.path}: it is a symbolic link, which is never written through; give the path of the file "
+                    "itself"
+                )
             if decision.action == "remove":
                 _files.check_target(wish.path)
             else:
@@ -201,7 +207,7 @@ def _compare_with_certificate(wish: Wish, existing: ExistingKey) -> str | None:
     if not wish.certificate:
         return "if it has a certificate, give its path as certificate"
     if not os.path.exists(wish.certificate):
-        return f"its certificate {wish.certificate} does not exist: correct certificate"
+        return f"its certificate {wish.certificate} does not exist: correct the option certificate"
     # Not at the top: keys that were generated here carry their usage.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
@@ -226,7 +232,7 @@ def _check_keystore(decision: Decision) -> None:
         return
     if wish.usage in NONSIGNING:
         raise OptionError(
-            f"{wish.key}: a key of the usage {wish.usage} cannot live in a PKCS#12 keystore. Keep it in a PEM file "
+            f"{wish.key}: a key of the usage {wish.usage} cannot be kept in a PKCS#12 keystore. Keep it in a PEM file "
             "(openssl pkcs12 -nocerts); the playbook archive also archives it from the keystore"
         )
     if decision.action == "replace" or (decision.action == "remove" and not wish.is_bundle):
@@ -251,8 +257,8 @@ def _require_archived_itself(decision: Decision) -> None:
         key_file.check_fully(key_bundles.load(decision.present_key.present_file.content, wish.passphrase))
     except KeyUnreadable as error:
         raise HalvesDiffer(
-            f"{wish.key}: {error}. So no archive shows that this private key can come back, and it is neither removed "
-            "nor replaced; give destroy_unarchived: true to lose it for good"
+            f"{wish.key}: {error}. This private key is therefore not known to be recoverable, and is neither removed "
+            "nor replaced; give destroy_unarchived: true to destroy it permanently"
         ) from error
 
 

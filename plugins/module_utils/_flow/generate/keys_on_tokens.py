@@ -123,9 +123,9 @@ class Tokens:
         ]
         token.objects = [part for part in token.objects if part not in parts]
         self.warnings += [
-            f"the token {token.facts.label!r} has only a part of the private key {part.label!r} (ID {part.object_id}): "
-            "a run was ended while it was written. It is no key, and is removed; if it was being recovered, remove "
-            "what has its label now, and run key_recovery again"
+            f"the token {token.facts.label!r} has only a part of the private key {part.label!r} (ID "
+            f"{part.object_id}): a run was interrupted while writing it. It is unusable, and is removed; if it was "
+            "being recovered, remove the key that now has its label, and run key_recovery again"
             for part in parts
         ]
         return parts
@@ -222,8 +222,8 @@ class Tokens:
     def _warn_without_request(self, decision: Decision) -> None:
         if self._requests.read(decision.present_key.facts.key_id) is None:
             self.warnings.append(
-                f"{decision.wish.key}: request: none was made together with the existing key, and it signs none any "
-                "more. Have its certificate issued from its public key, or replace the key"
+                f"{decision.wish.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
+                "Have its certificate issued from its public key, or replace the key"
             )
 
     def _check_promises(self, token: OpenToken, wish: Wish) -> None:
@@ -238,8 +238,9 @@ class Tokens:
         ]
         if broken:
             raise UnsafeTokenRefused(
-                f"the token {token.facts.label!r} does not keep what a signing key relies on: {'; '.join(broken)}. Put "
-                "signing keys on another token, or accept these findings by their names with accept_findings"
+                f"the token {token.facts.label!r} does not enforce the protections that a signing key requires: "
+                f"{'; '.join(broken)}. Put signing keys on another token, or accept these findings by name with "
+                "accept_findings"
             )
 
     def prove(self, wish: Wish, existing: ExistingKey) -> bytes | None:
@@ -360,8 +361,8 @@ class Tokens:
                 doubled.append(wish.key)
         if doubled:
             raise KeyExists(
-                f"{', '.join(doubled)}: another host has made keys of these labels meanwhile, so those made here "
-                "were destroyed; run again"
+                f"{', '.join(doubled)}: another host has generated keys with these labels meanwhile, so the keys "
+                "generated here were destroyed; run again"
             )
 
 

@@ -218,7 +218,7 @@ def _check_confirmed(decision: Decision, confirmed: dict) -> None:
     receipt, key_id = decision.present_key.receipt, decision.present_key.facts.key_id
     if receipt is None or confirmed.get(key_id) != receipt.sealed_key:
         raise NotArchivedRefused(
-            f"{decision.wish.key}: the key {key_id[:16]}... may have encrypted data, and its archive is not confirmed, "
-            "so it is neither removed nor replaced. Archive it with key_archive, or give destroy_unarchived: true to "
-            "lose it for good"
+            f"{decision.wish.key}: the key {key_id[:16]}... may have encrypted data, and its archive is not "
+            "confirmed, so it is neither removed nor replaced. Archive it with key_archive, or give "
+            "destroy_unarchived: true to destroy it permanently"
         )

@@ -46,19 +46,23 @@ def read(item: dict, uri: TokenUri) -> TokenWish:
     """
     usage, archive = item["usage"], item.get("archive") or "possible"
     if archive == "required" and usage is not None and usage not in NONSIGNING:
-        raise OptionError(f"archive: a key of the usage {usage} signs, and such a key is never archived; leave it out")
+        raise OptionError(
+            f"archive: a key of the usage {usage} is a signing key, which is never archived; leave it out"
+        )
     unwrap = bool(item.get("unwrap"))
     if unwrap and usage not in (None, "key_transport"):
-        raise OptionError(f"unwrap: a key of the usage {usage} unwraps nothing; only key_transport may")
+        raise OptionError(f"unwrap: a key of the usage {usage} cannot unwrap keys; only key_transport can")
     accepted = tuple(item.get("accept_findings") or ())
     unknown = [name for name in accepted if name not in probe.NAMES]
     if unknown:
         known = ", ".join(probe.NAMES)
-        raise OptionError(f"accept_findings: {unknown[0]!r} is no promise of the probe; those are {known}")
+        raise OptionError(f"accept_findings: {unknown[0]!r} is not a check of the probe; the checks are {known}")
     request = item.get("request")
     if request is not None and item["state"] == "present":
         check_request(request, usage, item["algorithm"] or USUAL[usage])
     sealed = item.get("sealed", True)
     if not sealed and usage in NONSIGNING:
-        raise OptionError(f"sealed: a key of the usage {usage} could gain a use before it is archived; leave it out")
+        raise OptionError(
+            f"sealed: a key of the usage {usage} could be given another usage before it is archived; leave it out"
+        )
     return TokenWish(uri, session.choose_pin(item.get("pin"), uri), archive, unwrap, request, accepted, sealed)

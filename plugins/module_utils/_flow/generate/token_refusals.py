@@ -50,8 +50,8 @@ def list_unprotected(wish: Wish, existing: ExistingKey, token: OpenToken) -> lis
     faults = templates.find_faults(attributes, wish.usage, extractable, unwraps, wish.token.sealed)
     if extractable and "EXTRACTABLE is false" in faults:
         faults.append(
-            "so it cannot be archived from there, and this host has no receipt of its archive. If the vault has "
-            "it, give archive: possible; if not, replacing this key loses what was encrypted to it"
+            "so it cannot be archived from there, and this host has no archive receipt for it. If the vault has it, "
+            "give archive: possible; if not, replacing this key loses the data encrypted to it"
         )
     return faults
 
@@ -67,9 +67,9 @@ def require_archived_itself(decision: Decision) -> None:
             token_halves.prove(key.token.private)
         except TokenError as error:
             raise NotArchivedRefused(
-                f"the token does not show that this is the key {key.facts.key_id[:16]}... and no other, so it may be "
-                f"unarchived, and is neither removed nor replaced ({error}). Give destroy_unarchived: true to lose it "
-                "for good"
+                f"the token cannot prove that this is the key {key.facts.key_id[:16]}..., so it may be unarchived, "
+                f"and is neither removed nor replaced ({error}). Give destroy_unarchived: true to destroy it "
+                "permanently"
             ) from error
 
 
@@ -77,8 +77,9 @@ def check_can_archive(token: OpenToken, wish: Wish) -> None:
     """Raise NotWrappable for a key that is to be archived, on a card: it gives no key out, and would keep the trial."""
     if wish.token.archive == "required" and not token.copies:
         raise NotWrappable(
-            f"archive: the card {token.facts.label!r} gives no key out, so what it makes can never be archived. Make "
-            "the key in a file, archive it, and bring it into the card with key_export; or give archive: never"
+            f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "
+            "archived. Generate the key in a file, archive it, and import it into the card with key_export; or give "
+            "archive: never"
         )
 
 
@@ -90,8 +91,8 @@ def check_id(token: OpenToken, uri: TokenUri) -> None:
     """
     if uri.label is None:
         raise OptionError(
-            f"key: no private key has this id; {objects.tell_private_keys(token.objects)}. Name one of these, make the "
-            "key with the card's own tool, or name a new one by object= (its label)"
+            f"key: no private key has this id; {objects.tell_private_keys(token.objects)}. Name one of these, "
+            "generate the key with the card's own tool, or name a new one by object= (its label)"
         )
     if token.private(uri.label) and token.has_fixed_labels:
         raise KeyExists("this token cannot relabel keys, so it cannot replace one safely; give another object=")

@@ -68,7 +68,7 @@ def run(options: dict | None, places: ssh.SshPlaces) -> Searched | None:
         return None
     for bound in ("max_files", "max_seconds", "max_results"):
         if options[bound] < 1:
-            raise OptionError(f"search.{bound}: at least 1")
+            raise OptionError(f"search.{bound}: must be at least 1")
     folders, missing = _sort_folders(options)
     passphrases = [entry["passphrase"] for entry in options["passphrases"]]
     start = time.monotonic()
@@ -133,7 +133,7 @@ def explain_not_returned(searched: Searched) -> list[str]:
     """A sentence when there are more certificates or requests than rows."""
     inventory = searched.inventory
     beyond = max(len(inventory.certificates) - searched.most, 0) + max(len(inventory.requests) - searched.most, 0)
-    return [f"{beyond} more certificates and requests: not returned, because of search.max_results"] if beyond else []
+    return [f"{beyond} more certificates and CSRs: not returned, because of search.max_results"] if beyond else []
 
 
 def _choose_first(

@@ -199,7 +199,7 @@ def _select(item: dict, named: TokenUri, token: _Surveyed) -> KeyOnToken:
     fitting = [key for key in mine if wanted_id in (None, key.object_id)]
     if not fitting and not token.logged_in:
         return KeyOnToken(
-            item, token=token.facts, error=KeyUnreadable("without a login the token shows no private key: give pin")
+            item, token=token.facts, error=KeyUnreadable("the token lists private keys only after a login: give pin")
         )
     if not fitting:
         return KeyOnToken(item, token=token.facts)

@@ -219,7 +219,7 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
     proposal.notes.insert(0, source)
     proposal.obstacles += [doubt] if doubt else []
     if item["usage"] in _algorithms.NONSIGNING and evidence.facts.container == "pkcs12":
-        proposal.obstacles.append("a key that decrypts cannot live in a keystore; archive it with import_keys")
+        proposal.obstacles.append("a key that decrypts cannot be kept in a keystore; archive it with import_keys")
     elif item["usage"] in _algorithms.NONSIGNING:
         proposal.notes.append("provision archives this key, which requires keyops_vault and keyops_recovery_groups")
     if chosen is not None:

@@ -75,14 +75,14 @@ def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
         return evidence.facts.bound_usage, "the key file states it"
     # Provisioning accepts a key in any other format only by its certificate.
     if evidence.receipt_usage and evidence.facts.container.endswith("pkcs8"):
-        return evidence.receipt_usage, "the receipt of its archive states it"
+        return evidence.receipt_usage, "its archive receipt states it"
     return None
 
 
 def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
     if chosen is None:
         raise UnknownUsageRefused(
-            "no file of root or the key's owner begins with its certificate; set certificate and usage"
+            "no file owned by root or the key's owner begins with its certificate; set certificate and usage"
         )
     return min(_read(chosen.leaf, evidence), default="authentication"), f"the certificate has {_show(chosen.leaf)}"
 
@@ -125,5 +125,5 @@ def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> di
         *(OptionError, ValueError, TypeError),
         *(x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType),
     ) as error:
-        raise OptionError(f"a CSR cannot repeat its certificate ({error}); write request by hand") from error
+        raise OptionError(f"a CSR cannot be derived from its certificate ({error}); write request by hand") from error
     return {name: value for name, value in request.items() if value}

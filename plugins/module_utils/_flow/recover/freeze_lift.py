@@ -64,8 +64,8 @@ def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]
     current_id = freeze.freeze_id(key_id, contents)
     if current_id != freeze_id:
         raise ApprovalMismatch(
-            f"the freezes of key {key_id[:16]}... have the ID {current_id}, not {freeze_id}: there is one more "
-            "than you were told of, or another one. Look at them with key_archive_info before you lift anything"
+            f"the freezes of key {key_id[:16]}... have the ID {current_id}, not {freeze_id}: a freeze was added, or "
+            "the ID is wrong. Review them with key_archive_info before you unfreeze the key"
         )
 
 

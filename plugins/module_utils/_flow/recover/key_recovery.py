@@ -180,8 +180,8 @@ def _read_item(item: dict, on_tokens: Any, new_folder: str) -> _Wanted:
     path, dummy = reference.parse_stored(item["key"])
     if reference.is_stored(item["key"]):
         raise OptionError(
-            f"keys: {item['key']}: a key comes back as a PEM file; name one, such as {path[:-4]}.key, and make a "
-            "PKCS#12 file of it with key_export"
+            f"keys: {item['key']}: a key is recovered as a PEM file; give a path such as {path[:-4]}.key, and convert "
+            "it to PKCS#12 with key_export"
         )
     check_new_passphrase(item["passphrase"])
     read_mode(item["mode"])
@@ -191,7 +191,9 @@ def _read_item(item: dict, on_tokens: Any, new_folder: str) -> _Wanted:
         recovered_certificates.check_target(path, item, new_folder)
         return _Wanted(key_id, path, item)
     if existing.key_id != key_id:
-        raise KeyExists(f"{path} holds another key ({existing.key_id[:16]}...), which stays: name another place")
+        raise KeyExists(
+            f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; give another path"
+        )
     return _Wanted(key_id, path, item, present=True)
 
 

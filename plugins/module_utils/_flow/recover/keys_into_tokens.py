@@ -117,7 +117,8 @@ class TokenPlaces:
         mine = [key for key in private if key.key_id == key_id]
         if mine and place.uri.label not in (None, mine[0].label):
             raise KeyExists(
-                f"{place.item['key']}: the token has this key already, as {mine[0].label!r}; a token holds a key once"
+                f"{place.item['key']}: the token already has this key, as {mine[0].label!r}; a second copy is not "
+                "created"
             )
         for key in mine:
             token_halves.prove(key)
@@ -144,7 +145,7 @@ class TokenPlaces:
             else:
                 self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new, record))
                 return
-        raise OpenError(f"the key does not unwrap in the token {place.token.facts.label!r}: {'; '.join(problems)}")
+        raise OpenError(f"the key cannot be unwrapped in the token {place.token.facts.label!r}: {'; '.join(problems)}")
 
     def take_in(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
         """The same for a key that was archived from a file: its plaintext is in this process, as the file's was.
@@ -168,7 +169,7 @@ class TokenPlaces:
             else:
                 self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new, record))
                 return
-        raise OpenError(f"the key cannot be put into the token {place.token.facts.label!r}: {'; '.join(problems)}")
+        raise OpenError(f"the key cannot be imported into the token {place.token.facts.label!r}: {'; '.join(problems)}")
 
     def write(self, key_id: str) -> None:
         """Make the token's own object of a key that has shown that it is the right one.
@@ -181,8 +182,9 @@ class TokenPlaces:
             if _is_part(leftover, place, key_id):
                 key_pairs.destroy_object(leftover)
                 self.warnings.append(
-                    f"{place.item['key']}: the token had only a part of the key {leftover.label!r}, because an earlier "
-                    "run was ended while it wrote the key; that part was removed, and the key recovered again"
+                    f"{place.item['key']}: the token had only a part of the key {leftover.label!r}, because an "
+                    "earlier run was interrupted while writing the key; that part was removed, and the key recovered "
+                    "again"
                 )
         for half in place.token.objects:
             if half.kind == "public_key" and half.key_id == key_id and half.object_id == ready.new.object_id.hex():
@@ -203,7 +205,7 @@ class TokenPlaces:
         label = place.uri.label or _read_archived_label(record)
         if label is None:
             raise OptionError(
-                f"key: {place.item['key']}: name the key by object=; it had no label, since it was a file"
+                f"key: {place.item['key']}: name the key by object=; it was archived from a file, so it has no label"
             )
         self._require_free(place, key_id, label)
         return replace(new, label=label)
@@ -213,7 +215,7 @@ class TokenPlaces:
         algorithm = identity.algorithm_of(record.public_key)
         if not algorithm.startswith(("rsa-", "ec-p")):
             raise AlgorithmError(
-                f"key {key_id[:16]}... is of the type {algorithm}, which tokens do not unwrap: put it into a file"
+                f"key {key_id[:16]}... is of the type {algorithm}, which tokens cannot unwrap; recover it into a file"
             )
         object_id = _make_object_id(place, key_id)
         extractable = bool(place.item["extractable"])
@@ -225,7 +227,8 @@ class TokenPlaces:
         coming = {ready.new.label for key_id, ready in self._ready.items() if self._places[key_id].token is place.token}
         if label in taken | coming:
             raise KeyExists(
-                f"{place.item['key']}: the token has, or gets, another key {label!r}, which stays: give another object="
+                f"{place.item['key']}: the token has, or is about to receive, another key {label!r}, which is not "
+                "overwritten; give another object="
             )
 
 
@@ -291,6 +294,6 @@ def _require_answer(key: TokenObject, public_key: bytes, key_id: str) -> None:
         possession.check_answer(expected, possession.answer_challenge(card.make_usable(key), key_id, challenge))
     except (PossessionNotProven, TokenError, FormatError) as error:
         raise WrongKeyRecovered(
-            f"what was unwrapped in the token is not the key {key_id[:16]}...: it does not answer a challenge to its "
+            f"the key that was unwrapped in the token is not the key {key_id[:16]}...: it fails a challenge with that "
             "public key"
         ) from error

@@ -49,7 +49,7 @@ def load_open(state_dir: str, request_id: str, key_ids: list[str]) -> open_reque
     requests.require_open(opened.request, times.now())
     foreign = [key_id for key_id in key_ids if key_id not in opened.request.key_ids]
     if foreign:
-        raise RequestMismatch(f"the request does not ask for {', '.join(foreign)}: make a request that does")
+        raise RequestMismatch(f"the recovery request does not ask for {', '.join(foreign)}; create a request that does")
     return opened
 
 
@@ -118,8 +118,8 @@ def require_agreed(opened: open_requests.OpenRequest | None, params: dict) -> No
     left_out = [key_id for key_id in opened.request.key_ids if key_id not in brought]
     if params["into"] is not None and left_out:
         raise RequestMismatch(
-            f"the request also asks for {', '.join(left_out)}: the vault's copy of it was changed, and nothing was "
-            "written"
+            f"the recovery request also asks for {', '.join(left_out)}: the vault's copy of it was changed, and "
+            "nothing was written"
         )
 
 
@@ -129,8 +129,8 @@ def require_places(opened: open_requests.OpenRequest, items: list[dict]) -> None
         requested, place = opened.request.place_of(item["key_id"]), item["key"]
         if requested != place and (requested or reference.is_token(place)):
             raise RequestMismatch(
-                f"{place}: by the request, which the agents saw, key {item['key_id'][:16]}... goes to "
-                f"{requested or 'a file'}; recover it there, or make a new request"
+                f"{place}: the recovery request that the agents saw sends key {item['key_id'][:16]}... to "
+                f"{requested or 'a file'}; recover it there, or create a new request"
             )
 
 
@@ -144,7 +144,9 @@ def _read_one_time_key(opened: open_requests.OpenRequest) -> object:
     try:
         return serialization.load_der_private_key(opened.one_time_key, None)
     except (ValueError, TypeError) as error:
-        raise StateError(f"the one-time key of request {opened.request_id} is damaged: make a new request") from error
+        raise StateError(
+            f"the ephemeral key of recovery request {opened.request_id} is damaged; create a new request"
+        ) from error
 
 
 def parse_records(texts: list[str], key_id: str) -> list[record.Record]:

@@ -84,7 +84,7 @@ def gather(items: Sequence[dict], records: Mapping[str, Sequence[Record]], new_f
     keys = {item["key"] for item in items}
     if len({*places, *keys}) < len(places) + len(keys):
         raise OptionError(
-            "certificates_path, certificate: a file is named twice; every key needs its own for its certificates"
+            "certificates_path, certificate: a file is named twice; every key needs its own certificate file"
         )
     return {item["key_id"]: _gather_for_key(item, records.get(item["key_id"], ()), new_folder) for item in items}
 

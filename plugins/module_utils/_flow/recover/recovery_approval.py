@@ -99,8 +99,8 @@ def _verify_request(params: dict, relay: dict, keys: release.AgentKeys) -> Recov
     requests.require_open(request, times.now())  # 2
     if request.key_owner != params["expected_owner"]:  # 3
         raise RequestMismatch(
-            f"the request is for the keys of {request.key_owner!r}, and expected_owner is {params['expected_owner']!r}"
-            f"{suggest_alike(params['expected_owner'], [request.key_owner])}"
+            f"the recovery request is for the keys of {request.key_owner!r}, but expected_owner is "
+            f"{params['expected_owner']!r}{suggest_alike(params['expected_owner'], [request.key_owner])}"
         )
     release.require_other_requester(request, keys)  # 4
     return request

@@ -92,7 +92,7 @@ def _open_token(task: HostTask, state_dir: str) -> Iterator[Any]:
         if item["key"] and item not in items:
             reference.parse_path(item["key"])
         if item["pin"] is not None and item not in items:
-            raise OptionError(f"pin: key {item['key_id'][:16]}... goes into a file by this request; leave it out")
+            raise OptionError(f"pin: key {item['key_id'][:16]}... is recovered into a file, not a token; leave it out")
     if not items:
         yield None
         return
@@ -107,13 +107,13 @@ def _read_request(params: dict, host: str, certificate: bytes) -> RecoveryReques
     places = {check_id(item["key_id"], "key_id"): item["key"] or "" for item in params["keys"]}
     key_ids = tuple(sorted(places))
     if not params["reason"].strip():
-        raise OptionError("reason: is empty; say why, because the agents decide by it")
+        raise OptionError("reason: is empty; give a reason, because the agents base their decision on it")
     # A block of YAML ends with a line end that nobody meant.
     reason = params["reason"].strip()
     try:
         requests.check_shown(reason, host)
     except FormatError as error:
-        raise OptionError(f"{error}, because the agents are shown it") from error
+        raise OptionError(f"{error}, because it is shown to the agents") from error
     now = times.now()
     return RecoveryRequest(
         nonce="",
@@ -149,8 +149,9 @@ def _warn_of_other_end(taken: RecoveryRequest, wanted: RecoveryRequest, expires_
     if open_for == asked:
         return []
     return [
-        f"expires_in: the request that is open already is taken; it ends at {taken.expires}, and not in {expires_in}. "
-        "For another time, give another reason: that makes a new request, and the agents approve it anew"
+        f"expires_in: the recovery request that is already open is reused; it expires at {taken.expires}, not in "
+        f"{expires_in}. For another expiry, give another reason: that creates a new request, which the agents must "
+        "approve again"
     ]
 
 

@@ -53,11 +53,13 @@ def opened(items: list[dict], lock_in: str | None) -> Iterator[RequestToken]:
     """
     with OpenTokens([ask_for(item) for item in items], lock_in) as tokens:
         if len(tokens.all) != 1:
-            raise OptionError("keys: all keys of one request go into one token; make a request for each token")
+            raise OptionError(
+                "keys: all keys of a recovery request must go into the same token; create a request for each token"
+            )
         if not tokens.all[0].copies:
             raise NotWrappable(
-                f"{items[0]['key']}: a card unwraps no keys; recover the key into a file, and bring it into the card "
-                "with key_export"
+                f"{items[0]['key']}: a card cannot unwrap keys; recover the key into a file, and import it into the "
+                "card with key_export"
             )
         tokens.all[0].objects = objects.survey(tokens.all[0].session)
         yield RequestToken(tokens.all[0])

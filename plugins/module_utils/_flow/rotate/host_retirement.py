@@ -35,5 +35,8 @@ def run(task: HostTask) -> FlowResult:
             os.rmdir(path)
     remaining = sorted(os.listdir(state_dir)) if os.path.isdir(state_dir) else []
     return FlowResult(
-        bool(files), [], warnings=[f"{state_dir} stays, with {', '.join(remaining[:10])}"] * bool(remaining)
+        bool(files),
+        [],
+        warnings=[f"{state_dir} was not removed, because it still contains {', '.join(remaining[:10])}"]
+        * bool(remaining),
     )

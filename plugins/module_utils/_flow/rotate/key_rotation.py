@@ -146,11 +146,14 @@ def _run_on_files(task: HostTask, items: list[dict], state_dir: str) -> FlowResu
 def _look(item: dict, state_dir: str) -> _Key:
     path, passphrase = reference.parse_path(item["key"]).path, item["passphrase"]
     if os.path.islink(path):
-        raise FileError(f"{path}: it is a symbolic link, and only a file is replaced by its successor; name the file")
+        raise FileError(
+            f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the file itself"
+        )
     now, coming = (read_facts(each, passphrase) for each in (path, names.next_of(names.aside(item, "key"))))
     if now and now.container == "pkcs12" and (not key_bundles.is_wanted(item) or _may_encrypt(now, item)):
         raise OptionError(
-            f"{path}: a key in a keystore is rotated if its usage signs or authenticates, and certificate is this path"
+            f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
+            "same path"
         )
     problem = rotation_certificates.find_problem(item) if coming else None
     return _Key(item, path, now, coming, names.read_begun(state_dir, path), problem)
@@ -195,9 +198,11 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
     if key.switched or key.next is None or key.problem:
         return
     if key.now is None:
-        raise KeyExists(f"{key.path}: there is no key to replace, but a successor; make one with private_key")
+        raise KeyExists(
+            f"{key.path}: a successor exists, but there is no key to replace; generate one with private_key"
+        )
     if key.now.key_id == key.next.key_id:
-        raise KeyExists(f"{key.next_path}: is the key itself and no successor; remove it and run again")
+        raise KeyExists(f"{key.next_path}: is the current key, not a successor; remove it and run again")
     load_sound(key.next_path, key.item["passphrase"])
     _files.needs_attributes(*_choose_attributes(key))
     if not key_bundles.is_wanted(key.item) and certificate_files.read_own(key.path, key.now.key_id, None):
@@ -206,8 +211,8 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
         receipt = _receipts.read_receipt(state_dir, key.next.key_id)
         if receipt is None or confirmed.get(key.next.key_id) != receipt.sealed_key:
             raise NotArchivedRefused(
-                f"{key.next_path}: the new key {key.next.key_id[:16]}... does not take its place before its "
-                "archive is confirmed; archive it with key_archive, or say archive: false"
+                f"{key.next_path}: the new key {key.next.key_id[:16]}... is not activated until its archive is "
+                "confirmed; archive it with key_archive, or set archive: false"
             )
 
 
@@ -250,7 +255,7 @@ def _choose_attributes(key: _Key) -> tuple[_files.ExistingFile, int, str | None,
     """
     old, coming = (_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
     if old is None or coming is None:
-        raise FileError(f"{key.path}: another process has taken the key or its successor away; run again")
+        raise FileError(f"{key.path}: another process has removed the key or its successor; run again")
     mode = read_mode(key.item["mode"]) if key.item["mode"] else None
     protection = choose_next_protection(old, mode, key.item["owner"], key.item["group"])
     return coming, protection["mode"], protection["owner"], protection["group"]
@@ -294,7 +299,7 @@ def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str])
         for option in filter(key.item.get, ("request", "key")):
             _files.remove(key.locate_old(key.begun.old_key_id, option))
     elif facts is not None and not _may_encrypt(facts, key.item):
-        warnings.append(f"{old}: the old key stays, although it was to sign: {reason}")
+        warnings.append(f"{old}: the old key is kept, although it is declared as a signing key: {reason}")
     names.forget(state_dir, key.path)
     return {**_make_row_of_switch(key, "current", True, key.begun), "old": old if os.path.lexists(old) else None}
 
@@ -304,11 +309,11 @@ def _find_reason_to_keep(
 ) -> str | None:
     """None when the old key may go. This is the one place where a rotation destroys a key."""
     if facts is None or key.begun is None or key.now is None or facts.key_id != key.begun.old_key_id:
-        return "another key, or none, has its name"
+        return "its file is missing or holds another key"
     if facts.key_id == key.now.key_id:
         return "it is the key that is in use"
     if facts.key_id not in rotation_notes.read(state_dir, key.path):
-        return "this host has not noted that it was replaced"
+        return "this host has no record that it was replaced"
     if facts.key_id in recorded:
-        return "the vault has an archive record of it, so it may have encrypted"
+        return "the vault has an archive record of it, so it may have encrypted data"
     return rotation_evidence.may_have_encrypted(facts, old, key.item, state_dir)

@@ -26,12 +26,12 @@ def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Ite
     for old, stem in names.list_olds(item):
         facts = _read_facts(old, item["passphrase"])
         if facts is None or old != names.old_of(stem, facts.key_id):
-            warnings.append(f"{old}: it is named like an old key of {path}, and {_describe(facts)}; it is left alone")
+            warnings.append(f"{old}: it is named like an old key of {path}, but {_describe(facts)}; it is left alone")
             continue
         if facts.key_id not in noted:
             warnings.append(
-                f"{old}: no rotation on this host noted that it was replaced, so it stays; remove it with private_key "
-                "when nothing needs it"
+                f"{old}: this host has no record that a rotation replaced it, so it is kept; remove it with "
+                "private_key when nothing needs it"
             )
         yield {
             **{"key": old, "key_id": facts.key_id, "replaced": noted.get(facts.key_id)},

@@ -41,7 +41,7 @@ def may_have_encrypted(facts: KeyFacts, path: str, item: dict, state_dir: str) -
     """
     if can_only_sign(facts.algorithm):
         return None
-    unknown = "neither the key nor a certificate for TLS says that it signs, so it may have encrypted"
+    unknown = "neither the key nor a TLS certificate shows that it is a signing key, so it may have encrypted data"
     is_foreign = facts.bound_usage is None and item["usage"] == "authentication"
     if facts.bound_usage not in usages.SIGNING and not is_foreign:
         return unknown
@@ -50,7 +50,7 @@ def may_have_encrypted(facts: KeyFacts, path: str, item: dict, state_dir: str) -
     try:
         named = evidences.read_named(list(_list_beside(facts, item)))
     except (FileError, FormatError) as error:
-        return f"its certificate or request cannot be looked at, which may let it encrypt ({error})"
+        return f"its certificate or CSR cannot be read, and may allow encryption ({error})"
     own = [each for each in named if (each.kind, each.key_id) == (certificate_parts.CERTIFICATE, facts.key_id)]
     if is_foreign and not any(usages.is_for_tls(each.key_usage, each.extended_key_usage) for each in own):
         return unknown
@@ -70,10 +70,10 @@ def _list_beside(facts: KeyFacts, item: dict) -> Iterator[str]:
 
 def _find_reasons(evidence: Evidence) -> Iterator[str]:
     if evidence.receipt_usage:
-        yield f"this host has a receipt of its archive (usage {evidence.receipt_usage}), so it may have encrypted"
+        yield f"this host has an archive receipt for it (usage {evidence.receipt_usage}), so it may have encrypted data"
     for certificate in (*evidence.named, *evidence.nearby):
         if certificate.key_id == evidence.facts.key_id and _lets_encrypt(certificate):
-            yield f"{certificate.source}: this {certificate.kind} lets it encrypt"
+            yield f"{certificate.source}: this {certificate.kind} allows encryption"
 
 
 def _lets_encrypt(certificate: CertificateFacts) -> bool:

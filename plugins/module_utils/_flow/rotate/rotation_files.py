@@ -90,7 +90,10 @@ def check_directories(items: Sequence[Mapping]) -> None:
             if taken.setdefault(aside(item, option), path) != path:
                 raise OptionError(f"rotation_dir: {path} and {taken[aside(item, option)]} need different directories")
             if os.path.lexists(path) and os.stat(os.path.dirname(path)).st_dev != os.stat(existing).st_dev:
-                raise OptionError(f"rotation_dir: {directory} is on another file system than {path}; choose the same")
+                raise OptionError(
+                    f"rotation_dir: {directory} is on another file system than {path}; choose a directory on the same "
+                    "one"
+                )
 
 
 def list_olds(item: Mapping) -> list[tuple[str, str]]:
@@ -134,10 +137,10 @@ def read_begun(state_dir: str, path: str) -> Begun | None:
     try:
         value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
         if value["key"] != path:
-            raise FormatError("it is of another key")
+            raise FormatError("it belongs to another key")
         return Begun(path, check_digest(value["key_id"]), check_digest(value["old_key_id"]))
     except FormatError as error:
-        raise StateError(f"{place} is damaged ({error}): remove it, tell the services, and run again") from error
+        raise StateError(f"{place} is damaged ({error}): remove it, reload the services, and run again") from error
 
 
 def write_begun(state_dir: str, begun: Begun) -> None:
@@ -187,7 +190,9 @@ def keep(path: str, name: str) -> None:
                 return
             is_regular = all(stat.S_ISREG(status.st_mode) for status in both)
             if not is_regular or _files.read_file(path) != _files.read_file(name):
-                raise FileError(f"{name}: another file has this name, which is for {path}; move it away") from error
+                raise FileError(
+                    f"{name}: another file has this name, which is reserved for {path}; move it away"
+                ) from error
             os.unlink(second, dir_fd=target)
             os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
 

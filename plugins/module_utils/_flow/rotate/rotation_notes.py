@@ -41,14 +41,15 @@ def read(state_dir: str, path: str) -> dict[str, str]:
     try:
         value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
         if value["key"] != path:
-            raise FormatError("it is of another key")
+            raise FormatError("it belongs to another key")
         for note in value["replaced"]:
             canonical.check_fields(note, _NOTE, "a replaced key")
             times.parse(note["since"])
         return {check_digest(note["key_id"]): note["since"] for note in value["replaced"]}
     except FormatError as error:
         raise StateError(
-            f"{place} is damaged ({error}): remove it and run again; old keys that it names stay until you remove them"
+            f"{place} is damaged ({error}): remove it and run again; old keys that it names are kept until you remove "
+            "them"
         ) from error
 
 

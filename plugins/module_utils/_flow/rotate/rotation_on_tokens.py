@@ -126,7 +126,7 @@ def _read_item(item: dict) -> Asked:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
         parsed = reference.parse(item["key"]).uri
         if parsed.label is None or parsed.object_id is not None:
-            raise OptionError("key: name a key that is rotated by object= alone; its successor has another ID")
+            raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
         return Asked(item["key"], parsed, session.choose_pin(item.get("pin"), parsed))
 
 
@@ -199,7 +199,7 @@ def _make_old_row(key: _Key, old: TokenObject, noted: dict[str, str], state_dir:
     text = uri.rename(key.text, old.label)
     if facts.key_id not in noted:
         warnings.append(
-            f"{text}: no rotation on this host noted that it was replaced, so it stays; remove it with private_key "
+            f"{text}: this host has no record that a rotation replaced it, so it is kept; remove it with private_key "
             "when nothing needs it"
         )
     return {
@@ -212,15 +212,17 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
     if key.switched or key.coming is None or key.problem:
         return
     if key.now is None:
-        raise KeyExists(f"{key.text}: there is no key to replace, but a successor; make one with private_key")
+        raise KeyExists(
+            f"{key.text}: a successor exists, but there is no key to replace; generate one with private_key"
+        )
     token_halves.prove(key.coming)
     if _may_encrypt(key.coming) and key.item["archive"]:
         key_id = str(key.coming.key_id)
         receipt = _receipts.read_receipt(state_dir, key_id)
         if receipt is None or confirmed.get(key_id) != receipt.sealed_key:
             raise NotArchivedRefused(
-                f"{key.text}: the new key {key_id[:16]}... does not take its place before its archive is confirmed; "
-                "archive it with key_archive, or say archive: false"
+                f"{key.text}: the new key {key_id[:16]}... is not activated until its archive is confirmed; archive "
+                "it with key_archive, or set archive: false"
             )
 
 
@@ -301,6 +303,6 @@ def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str])
             key_pairs.destroy(pair)
             key.token.survey(in_full=True)
         else:
-            warnings.append(f"{key.text}: the old key {old_id[:16]}... stays, since it may have encrypted")
+            warnings.append(f"{key.text}: the old key {old_id[:16]}... is kept, because it may have encrypted data")
     names.forget(state_dir, key.text)
     return _make_row_of_switch(key, "current", True, key.begun)

@@ -93,7 +93,7 @@ class _Work:
         if not any(successions.read_word(envelope, agent.signing_certificate) for agent in before.agents):  # 1
             raise SignatureInvalid("no agent of the group has signed this handover")
         if self.new not in successions.list_agreed(before, self.new.agent_id, self.statements):
-            raise QuorumNotReached(f"too few agents of the group {before.name!r} have named this new one")
+            raise QuorumNotReached(f"too few agents of the group {before.name!r} have approved this new group")
         share = handed_shares.open_handed(handed, self.keys, self._find_self().encryption_certificate)  # 2
         after = new_shares.propose_group(before, self.new, share.share_digests)
         check_share(share, revision, after, next(each for each in after.agents if each.agent_id == self.keys.agent_id))

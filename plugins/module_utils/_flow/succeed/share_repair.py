@@ -108,7 +108,7 @@ def run(task: HostTask) -> FlowResult:
     results = []
     with keys_of_agent.opened(task.params) as keys:
         if keys.agent_id == lost_id:
-            raise OptionError("lost: is this agent; an agent who has its keys hands over (share_handover)")
+            raise OptionError("lost: is this agent; an agent who still has their keys uses share_handover")
         repairs = keys.agent_id == relay["recipient_id"]
         released = released_shares.read(relay["released"], lost_id, successor, keys.agent_id) if repairs else None
         work = _Work(successor, layers, relay["recipient_id"], keys, released, outgoing)
@@ -160,7 +160,7 @@ def _repair(
     place = group.agents.index(lost) + 1
     worked_out = shares_combine.work_out(group.threshold, [share.values for share in shares.values()], place)
     if share_text.hash_values(worked_out) != lost.share_digest:
-        raise ShareMismatch("the lost share that was worked out does not have its published digest")
+        raise ShareMismatch("the reconstructed share does not match its published digest")
     share = replace(own, agent_id=successor.agent_id, values=worked_out)
     if not share.wrapped:
         return share

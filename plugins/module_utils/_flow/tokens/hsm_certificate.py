@@ -113,7 +113,7 @@ def _read_item(item: dict) -> Asked:
     with named(item["key"]):
         uri = reference.parse(item["key"]).uri
         if uri is None:
-            raise OptionError("key: is a file; a certificate is put beside a key on a token")
+            raise OptionError("key: is a file; this module stores certificates only for keys on a token")
         return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
@@ -124,9 +124,9 @@ def _look(item: dict, token: OpenToken | None, check_mode: bool) -> _Pair:
         if pair is None:
             if check_mode:
                 return _Pair(item, certificate)
-            raise KeyNotFound("there is no such private key on the token; make it with private_key first")
+            raise KeyNotFound("there is no such private key on the token; generate it with private_key first")
         if token_facts.facts_of(pair.private).key_id != identity.key_id_of_public_key(certificate.public_key()):
-            raise OptionError(f"certificate: {item['certificate']} is of another key")
+            raise OptionError(f"certificate: {item['certificate']} belongs to another key")
         return _Pair(item, certificate, token, pair.private)
 
 
@@ -155,7 +155,7 @@ def _write(pair: _Pair, check_mode: bool) -> bool:
         try:
             pair.token.session.create_object(template)
         except PKCS11Error as error:
-            raise TokenError(f"writing the certificate: the token answers {explain_unwritten(error)}") from error
+            raise TokenError(f"writing the certificate: the token returned {explain_unwritten(error)}") from error
     if pair.token.copies:
         _remove(others)
     return present is None or bool(others)

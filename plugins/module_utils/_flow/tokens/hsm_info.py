@@ -85,7 +85,7 @@ def read_token(item: dict) -> tuple[TokenUri, str | None]:
     if item.get("probe") and pin is None:
         raise OptionError("probe: it needs the user PIN; give pin, or a pin-source in the URI")
     if pin is not None and not any(getattr(named, part) for part in _TOKEN_PARTS):
-        raise OptionError("pin: it is for one token; name it in the URI by token= or serial=")
+        raise OptionError("pin: it applies to a single token; name that token in the URI by token= or serial=")
     return named, pin
 
 
@@ -124,7 +124,7 @@ def make_row_of_facts(facts: TokenFacts) -> dict:
 
 
 def _list_mechanisms(token: Any) -> list[str]:
-    with libraries.token_errors("asking a token for its mechanisms"):
+    with libraries.token_errors("listing a token's mechanisms"):
         return sorted(getattr(mechanism, "name", None) or hex(mechanism) for mechanism in token.slot.get_mechanisms())
 
 

@@ -95,18 +95,21 @@ def _read(item: dict) -> _Wish:
             "uri: name the token and its PKCS#11 library: pkcs11:token=NAME?module-path=/path/of/library.so"
         )
     if named.label is not None or named.object_id is not None or named.manufacturer or named.model:
-        raise OptionError("uri: give token=, and serial= where several are new; nothing else names a token to make")
+        raise OptionError(
+            "uri: give token=, and serial= if several tokens are uninitialised; no other attribute selects a token "
+            "to initialise"
+        )
     if named.pin_file is not None and item["pin"] is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
     if len(named.token.encode()) > 32:
-        raise OptionError("uri: a token's label has at most 32 bytes (PKCS#11)")
+        raise OptionError("uri: a token's label can have at most 32 bytes (PKCS#11)")
     pins = {name: item[name] for name in _PINS}
     if named.pin_file:
         pins["pin"] = session.read_pin_file(named.pin_file)
     if pins["pin"] is not None and pins["pin"] == pins["so_pin"]:
-        raise OptionError("pin: it is the same as so_pin; the security officer's PIN is another person's")
+        raise OptionError("pin: it is the same as so_pin; the security officer's PIN must differ from the user PIN")
     if item["destroy_objects"] is not None and not item["reinitialize"]:
-        raise OptionError("destroy_objects: it does nothing without reinitialize: true")
+        raise OptionError("destroy_objects: it has no effect without reinitialize: true")
     return _Wish(
         item["uri"], named.module_path, named.token, named.serial, pins, item["reinitialize"], item["destroy_objects"]
     )
@@ -150,8 +153,8 @@ def _decide_new(wish: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
         raise TokenMissing(f"uri: there is no token {wish.label!r} and none to initialise; the library has {seen}")
     if len(new) > 1:
         raise TokenAmbiguous(
-            f"uri: {len(new)} tokens are new; name the one to initialise by serial=: "
-            f"{', '.join(facts.serial for facts, dummy in new)}"
+            f"uri: {len(new)} tokens are uninitialised; name the one to initialise by serial=: "
+            f"{', '.join((facts.serial for facts, dummy in new))}"
         )
     for name in ("so_pin", "pin"):
         _require(wish, name, "to initialise the token")
@@ -168,18 +171,20 @@ def _check_may_go(wish: _Wish, facts: TokenFacts, token: Any) -> None:
     if wish.destroy_objects == facts.serial:
         return
     if wish.destroy_objects is not None:
-        raise OptionError(f"destroy_objects: the token {facts.label!r} has another serial number; look with hsm_info")
+        raise OptionError(
+            f"destroy_objects: the token {facts.label!r} has another serial number; check it with hsm_info"
+        )
     if wish.pins["pin"] is None:
         raise TokenNotEmpty(
             f"reinitialize: without pin it is not known whether the token {facts.label!r} is empty; give pin, or "
-            f"destroy_objects: {facts.serial} to lose what it holds for good"
+            f"destroy_objects: {facts.serial} to destroy its contents permanently"
         )
     with session.opened(token, wish.pins["pin"]) as opened:
         count = len(objects.survey(opened))
     if count:
         raise TokenNotEmpty(
             f"reinitialize: the token {facts.label!r} holds {count} objects, which would be lost; give "
-            f"destroy_objects: {facts.serial} as well to lose them for good"
+            f"destroy_objects: {facts.serial} as well to destroy them permanently"
         )
 
 
@@ -225,12 +230,16 @@ def _init_failed(decision: _Decision, answer: int) -> TokenError:
     label = decision.wish.label
     if answer in (0xA0, 0xA1, 0xA2):  # CKR_PIN_INCORRECT, CKR_PIN_INVALID, CKR_PIN_LEN_RANGE
         own = _CHANGE_OFFICERS in decision.facts.flags
-        hint = "it came with a PIN of its own: give that one as old_so_pin" if own else "a new one wants its own length"
-        return WrongPin(
-            f"so_pin: the token {label!r} refuses this PIN of the security officer, which was tried once; an "
-            f"initialised token wants the one that it has, {hint}"
+        hint = (
+            "and this one has a factory PIN: give that as old_so_pin"
+            if own
+            else "and a new one a PIN of a length that it supports"
         )
-    return TokenError(f"initialising the token {label!r}: it answers {answer:#x} (PKCS#11 section 3.6)")
+        return WrongPin(
+            f"so_pin: the token {label!r} rejected this PIN of the security officer, which was tried once; an "
+            f"initialised token requires its current PIN, {hint}"
+        )
+    return TokenError(f"initialising the token {label!r}: it returned {answer:#x} (PKCS#11 section 3.6)")
 
 
 def _set_user_pin(wish: _Wish, token: Any) -> None:

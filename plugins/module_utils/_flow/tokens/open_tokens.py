@@ -116,8 +116,9 @@ class OpenToken:
                 key_pairs.destroy_object(leftover)
             except (TokenError, HalvesDiffer, KeyUnreadable) as error:
                 warnings.append(
-                    f"the token {self.facts.label!r} keeps the entry {objects.REMOVED!r} (ID {leftover.object_id}), as "
-                    f"cards do that were pulled out while an object was removed. It does no harm, and stays: {error}"
+                    f"the token {self.facts.label!r} has a leftover entry {objects.REMOVED!r} (ID "
+                    f"{leftover.object_id}), which happens when a card is pulled out while an object is being "
+                    f"removed. It is harmless, and could not be removed: {error}"
                 )
         return warnings
 
@@ -155,7 +156,9 @@ class OpenToken:
                     "give that id=, or another object="
                 )
         if len(mine) > 1:
-            raise TokenAmbiguous(f"the URI fits several keys; name one by its id=: {objects.tell_private_keys(mine)}")
+            raise TokenAmbiguous(
+                f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(mine)}"
+            )
         return self.pair(mine[0]) if mine else None
 
 
@@ -210,7 +213,7 @@ class OpenTokens:
                 return
             raise
         if not hmac.compare_digest(token.pin.encode(), asked.pin.encode()):
-            raise OptionError("pin: another item has another PIN for the same token; one of them is wrong")
+            raise OptionError("pin: another item gives a different PIN for the same token; one of them is wrong")
         token.asked.append(asked)
         self._of[asked.key] = token
 

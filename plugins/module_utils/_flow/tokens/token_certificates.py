@@ -30,5 +30,5 @@ def read(
         try:
             certificates.append(certificate_reading.read_der(bytes(value or b""), source))
         except FormatError:
-            problems.append(f"{source}: it says that it is a certificate, and holds none that can be read")
+            problems.append(f"{source}: it is marked as a certificate, but cannot be parsed as one")
     return tuple(certificates), tuple(problems)

@@ -557,7 +557,7 @@ def test_the_report_takes_no_place_of_another_file(scene: Scene, tmp_path: Path)
         for check in (True, False):
             params = scene.params((src, dest), keys=keys, report=str(victim), state_dir=str(tmp_path / "state"))
             params["sources"] = params["sources"][: len(sources)]
-            with pytest.raises(_errors.FileError, match="no earlier run left it"):
+            with pytest.raises(_errors.FileError, match="not the unmodified output of an earlier run"):
                 data_recovery.run(HostTask(params, check_mode=check))
     assert seen(tmp_path) == before
     assert scene.run((src, dest), report=str(report)).changed

@@ -149,7 +149,7 @@ def test_a_new_freeze_between_request_and_approval_stops_it(case: Case) -> None:
         case.scene.agents[1].approve(case.scene.vault_path, request_id, "mail1")
     with pytest.raises(FrozenRefused):
         case.scene.recover(case.host, request_id, case.key_id)
-    with pytest.raises(ApprovalMismatch, match="one more than you were told"):
+    with pytest.raises(ApprovalMismatch, match="a freeze was added"):
         case.lift(0, old)
     # Nor do they when somebody puts the old envelopes in the new place.
     with case.vault() as vault:

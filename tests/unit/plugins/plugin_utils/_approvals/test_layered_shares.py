@@ -140,7 +140,7 @@ def test_a_request_from_an_old_library_says_what_the_agents_will_release(scene, 
 @pytest.mark.usefixtures("old_library")
 def test_an_old_library_hands_over_the_certificate_that_exists(scene):
     again = scene.agents[0].make_post_quantum_key(required=False)
-    assert len(again["results"]) == 2 and not again["changed"] and "was not looked at" in again["warnings"][0]
+    assert len(again["results"]) == 2 and not again["changed"] and "was not checked" in again["warnings"][0]
     assert scene.agents[2].make_post_quantum_key(required=False)["results"] == []
 
 

@@ -286,5 +286,5 @@ def test_passphrases(scene: story.Scene, passphrase: str | None) -> None:
         archive(scene, host, [{"key": str(host.folder / "a.p12"), "passphrase": passphrase}])
     pkcs12(host.folder / "a.p12", "")
     assert archive(scene, host, [{"key": str(host.folder / "a.p12")}])["changed"]
-    with pytest.raises(KeyNotFound, match="take it out"):
+    with pytest.raises(KeyNotFound, match="remove it from keys"):
         archive(scene, host, [{"key": str(host.folder / "none.p12")}])

@@ -81,7 +81,7 @@ def test_a_key_that_no_rotation_here_has_noted_stays(rotated: Rotated) -> None:
     noted = path.read_bytes()
     path.unlink()
     assert retired(rotated, keep="0d") == [str(old_of(rotated, "mail"))]
-    assert f"{old_of(rotated, 'plain')}: no rotation" in warnings(rotated)
+    assert f"{old_of(rotated, 'plain')}: this host has no record that a rotation" in warnings(rotated)
     path.write_bytes(noted[:-2])
     with pytest.raises(StateError, match="remove it and run again"):
         rotated.plan()
@@ -93,7 +93,7 @@ def test_without_its_note_an_old_key_is_not_destroyed(rotated: Rotated) -> None:
     for note in (rotated.host.folder / "state" / "replaced").iterdir():
         note.unlink()
     result = rotated.host.run("key_rotation", keys=[item], state="announced")
-    assert "not noted" in result["warnings"][0]
+    assert "no record that it was replaced" in result["warnings"][0]
     assert old_of(rotated, "tls").read_bytes() == rotated.made["tls"][0]
     assert not [key for event in events(rotated) for key in event["keys"] if "destroyed" in key["detail"]]
 

@@ -611,7 +611,7 @@ def test_an_obstacle_of_the_host_seals_nothing(case: Case, monkeypatch: pytest.M
             case.folder.chmod(0o700)
             (case.folder / "files/mid").write_bytes(b"of another process")
         for dummy in range(2):
-            with pytest.raises(HostError, match=r"nothing was sealed.*a request stays open"):
+            with pytest.raises(HostError, match=r"nothing was sealed.*a recovery request stays open"):
                 case.recover(request_id, **options)
             assert not sealed_folder.is_sealed(str(case.folder))
             assert case.requests() == [request_id + ".json"]
@@ -668,7 +668,7 @@ def test_no_run_works_beside_one_that_lost_its_controller(
     ]
     monkeypatch.setattr(host_flow, "PATIENCE", 0.1)
     for options in ({}, {"seal": elsewhere, "sources": sources}):
-        with pytest.raises(StateError, match=r"another run works on the same data \(process \d+"):
+        with pytest.raises(StateError, match=r"another run is working on the same data \(process \d+"):
             case.recover(request_id, **options)
     assert case.requests() and not sealed_folder.is_sealed(str(case.folder))
     monkeypatch.setattr(host_flow, "PATIENCE", 60.0)

@@ -399,6 +399,6 @@ def test_the_vault_does_not_say_where_a_key_goes(scene: story.Scene) -> None:
         agent.approve(scene.vault_path, request_id, "mail1")
     token = {"key": "pkcs11:token=ops;object=mail?module-path=/nowhere/library.so", "pin": "12345678", "mode": None}
     for other in ({"key": str(host.folder / "elsewhere.key")}, token):
-        with pytest.raises(RequestMismatch, match="which the agents saw"):
+        with pytest.raises(RequestMismatch, match="that the agents saw"):
             scene.recover(host, request_id, key_id, item=other)
     assert scene.recover(host, request_id, key_id)["changed"] and (host.folder / "mail.key").exists()

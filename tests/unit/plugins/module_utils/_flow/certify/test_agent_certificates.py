@@ -156,14 +156,14 @@ def test_a_wrapping_certificate_is_made_where_it_is_asked_for(tmp_path: Path) ->
     }
     check_issued(certificates["wrapping"], certificates["signing"])
     assert not run(params).changed
-    with pytest.raises(OptionError, match="give both or none"):
+    with pytest.raises(OptionError, match="give both or neither"):
         run({**params, "wrapping_request": None})
     other = {
         **params,
         "wrapping_request": params["encryption_request"],
         "wrapping_certificate": str(tmp_path / "x.pem"),
     }
-    with pytest.raises(OptionError, match="another task"):
+    with pytest.raises(OptionError, match="another purpose"):
         run(other)
 
 

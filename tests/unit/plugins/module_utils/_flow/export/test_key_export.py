@@ -229,12 +229,12 @@ def test_a_key_that_left_its_station_was_delivered(host):
     (host.folder / "new.key").unlink()
     result = host.run(item)
     assert (result.changed, result.results[0]["action"], result.warnings) == (False, "delivered", [])
-    with pytest.raises(_errors.KeyNotFound, match="something else"):
+    with pytest.raises(_errors.KeyNotFound, match="the requested export differs"):
         host.run({**item, "profile": "legacy"})
     (host.out / "a.p12").unlink()
     result = host.run(item)
     assert result.results[0]["action"] == "delivered"
-    assert "taken away" in result.warnings[0]
+    assert "removed or changed" in result.warnings[0]
 
 
 @pytest.mark.parametrize("form", ["pem", "der", "openssh", "traditional", "utf-16"])
@@ -253,7 +253,7 @@ def test_not_even_force_replaces_a_working_key(host, form):
     path.write_bytes(data)
     to = {"certificate": host.pem("owner"), "dest": str(path)}
     for item in (host.item("new"), host.item("new", dest="b.p12", password=None, password_to=to)):
-        with pytest.raises(_errors.KeyExists, match="no export"):
+        with pytest.raises(_errors.KeyExists, match="rather than an export"):
             host.run({**item, "force": True})
         assert path.read_bytes() == data
 

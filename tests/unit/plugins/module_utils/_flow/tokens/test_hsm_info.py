@@ -121,7 +121,7 @@ REFUSED = [
     ("pkcs11:token=other?module-path=LIBRARY", {}, "no token has"),
     ("pkcs11:token=ops;object=a?module-path=LIBRARY", {}, "name the token only"),
     ("pkcs11:token=ops?module-path=LIBRARY", {"probe": True}, "needs the user PIN"),
-    ("pkcs11:?module-path=LIBRARY", {"pin": "secret-1"}, "it is for one token"),
+    ("pkcs11:?module-path=LIBRARY", {"pin": "secret-1"}, "it applies to a single token"),
     ("pkcs11:token=ops?module-path=LIBRARY&pin-source=file:/nowhere", {}, "/nowhere"),
     ("pkcs11:token=ops?module-path=LIBRARY", {"pin": "secret-1"}, "tried once"),
 ]

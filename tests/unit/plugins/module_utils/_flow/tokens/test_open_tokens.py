@@ -61,7 +61,7 @@ def test_a_token_by_two_names_is_logged_in_to_once(logins):
 
 def test_two_pins_for_one_token_are_refused_before_any_login(logins):
     with (
-        pytest.raises(_errors.OptionError, match="another PIN") as caught,
+        pytest.raises(_errors.OptionError, match="a different PIN") as caught,
         OpenTokens([asked("token=ops;object=a"), asked("serial=0001;object=b", "5678")], None),
     ):
         pass
