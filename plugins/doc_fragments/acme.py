@@ -13,7 +13,7 @@ requirements:
   - acme >= 5.12 on the controller
 options:
   acme:
-    description: Server and account, as in C(keyops_issuer). All files but O(acme.webroot) are on the controller.
+    description: Server and account, as in C(keyops_issuer). All paths except O(acme.webroot) are on the controller.
     type: dict
     required: true
     suboptions:
@@ -25,7 +25,7 @@ options:
         description: CA certificates that verify the server's TLS certificate. The default is the public CAs.
         type: path
       account_key:
-        description: File of the account key, a signing key of the type RSA, P-256, P-384 or P-521.
+        description: Path of the account key, an RSA, P-256, P-384 or P-521 signing key.
         type: path
         required: true
       account_key_passphrase:
@@ -36,7 +36,7 @@ options:
         type: bool
         default: false
       contact:
-        description: URLs such as V(mailto:pki@example.com). Used when the account is created.
+        description: Contact URLs, such as V(mailto:pki@example.com). Used when the account is created.
         type: list
         elements: str
         default: []
@@ -50,7 +50,7 @@ options:
         description: Selects HTTP-01. The role C(certify) publishes the challenges below this directory of the host.
         type: str
       dns_tasks:
-        description: Selects DNS-01. The role C(certify) includes this file of tasks to publish the challenges.
+        description: Selects DNS-01. The role C(certify) includes this task file to publish the challenges.
         type: str
       timeout:
         description: Seconds that a task waits for the server, for each certificate.

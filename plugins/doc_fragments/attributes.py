@@ -14,19 +14,21 @@ requirements:
   - cryptography >= 3.4.8 on hosts, >= 38 on the controller
 attributes:
   check_mode:
-    description: Can run in C(check_mode) and predict what would change, also for keys that the same check run would
-      have made.
+    description: >-
+      Can run in C(check_mode) and predict changes, including for keys that earlier tasks of the same run would have
+      generated.
     support: full
   diff_mode:
-    description: Returns what has changed or would change as facts and key IDs, never as material.
+    description: >-
+      In diff mode, returns what has changed or would change, as public facts and key IDs. Never returns key material.
     support: full
   idempotent:
     description: A second run with the same options changes nothing.
     support: full
   action_group:
     description: >-
-      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set an option of all modules in a play, which each of
-      them must have.
+      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set defaults for all modules of this collection. Every
+      such module in the play must accept the options that you set.
     support: full
     membership:
       - keyops.lifecycle.all
@@ -36,13 +38,13 @@ attributes:
 options: {}
 attributes:
   check_mode:
-    description: Changes nothing, so it runs in C(check_mode) as always.
+    description: Does not modify state, so it behaves the same in C(check_mode).
     support: full
   diff_mode:
-    description: Changes nothing, so there is no difference to return.
+    description: Does not modify state, so there is no diff.
     support: N/A
   idempotent:
-    description: Changes nothing.
+    description: Does not modify state.
     support: full
 """
 
@@ -50,6 +52,6 @@ attributes:
 options: {}
 attributes:
   diff_mode:
-    description: Returns no difference.
+    description: Does not return a diff.
     support: none
 """

@@ -22,18 +22,18 @@ options:
     type: str
   certificate:
     description: >-
-      Path of the CA's certificate in PEM. The certificates above it may follow, each after the one that it has
-      signed. They are returned with every certificate, except a root.
+      Path of the CA certificate in PEM format, optionally followed by its chain, in order towards the root. These
+      certificates, except for a root, are returned with every issued certificate.
     type: path
     required: true
   records:
     description:
-      - Directory for what the CA has issued and revoked, and for its CRL. Each CA key has a subdirectory, named by the
-        first 16 digits of its key ID.
+      - Directory for the CA's records of issued and revoked certificates, and for its CRL. Each CA key has a
+        subdirectory, named after the first 16 digits of its key ID.
       - The default is C(ca-records) in the directory of O(certificate).
     type: path
   crl_days:
-    description: Days from the signing of a CRL to its C(nextUpdate). A new CRL is due after a third of them.
+    description: Days from the signing of a CRL to its C(nextUpdate). A new CRL is due after a third of this period.
     type: int
     default: 30
 """

@@ -20,27 +20,27 @@ options:
         description:
           - Key reference, an absolute path or a C(pkcs11:) URI with C(module-path), C(token) or C(serial), and
             C(object).
-          - A PKCS#12 file is only read, and the certificates in it are evidence. With several keys in one file, C(#)
-            behind the path names one, by its friendly name or the first digits of its key ID (C(/srv/anna.p12#2019)).
-          - Such a file is a copy, and may be deleted when its keys are archived.
+          - A PKCS#12 file is never modified, and its certificates count as usage evidence. To select one of several
+            keys in the file, append C(#) and the key's friendly name or a prefix of its key ID (C(/srv/anna.p12#2019)).
+          - A PKCS#12 file is treated as a copy, and may be deleted once its keys are archived.
         type: str
         required: true
       usage:
         description:
-          - What the key is for. Only V(key_transport) and V(key_agreement) can be archived.
-          - Not needed for a key that carries its usage inside itself, and never able to override it.
+          - The key's usage. Only V(key_transport) and V(key_agreement) can be archived.
+          - Not required if a usage is stored in the key, and never overrides a stored usage.
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
       passphrase:
         description: Passphrase of an encrypted key file or PKCS#12 file.
         type: str
       pin:
-        description: >-
-          User PIN of the token that O(keys[].key) is on. A C(pin-source=file:) in the URI does the same.
+        description: User PIN of the token that holds O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
       certificates:
-        description: Paths on the host of certificates and certificate requests for this key. They are evidence.
-          The record keeps the certificates.
+        description: >-
+          Paths on the host of certificates and CSRs for this key. They count as usage evidence, and the certificates
+          are stored in the archive record.
         type: list
         elements: path
         default: []
@@ -49,15 +49,15 @@ options:
         type: path
       accept_declared_usage:
         description:
-          - Vouch for O(keys[].usage) of a key that was not made by this collection and for which nothing else shows
-            its usage.
+          - Whether to trust O(keys[].usage) for a key that this collection did not generate and that has no other usage
+            evidence.
           - If there is evidence that the key signs, it is refused anyway.
         type: bool
         default: false
       place:
         description: >-
-          The path that the record names, for a key that is about to move there, as in a rotation. The default is
-          O(keys[].key).
+          The path to store in the archive record, if the key is about to be moved there, as during a rotation. The
+          default is O(keys[].key).
         type: path
   key_owner:
     description: >-
@@ -66,16 +66,16 @@ options:
     required: true
   search:
     description:
-      - Folders on the host that are searched for further certificates and certificate requests of the keys, with all
-        folders below them on the same file system.
-      - The folder of each key is always searched.
-      - A folder that is missing or cannot be read to its end is an error. Anything below it that cannot be read, or is
-        beyond 20,000 files, is a warning.
+      - Directories on the host to search for additional certificates and CSRs of the keys. The search is recursive and
+        does not cross file systems.
+      - The directory of each key is always searched.
+      - The task fails if one of these directories is missing or cannot be listed completely. Unreadable entries below
+        it, and files beyond the first 20,000, cause a warning.
     type: list
     elements: path
     default: []
   authorized_keys:
-    description: Further files on the host in C(authorized_keys) format. Keys in these files are refused.
+    description: Additional files on the host in C(authorized_keys) format. Keys in these files are refused.
     type: list
     elements: path
     default: []

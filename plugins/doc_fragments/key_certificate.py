@@ -11,7 +11,7 @@ class ModuleDocFragment:
     DOCUMENTATION = r"""
 options:
   keys:
-    description: The requests, and where their certificates go.
+    description: The CSRs and the paths of their certificates.
     type: list
     elements: dict
     required: true
@@ -23,90 +23,93 @@ options:
         description: Passphrase of the key file, or password of the keystore.
         type: str
       path:
-        description: Absolute path of the request.
+        description: Absolute path of the CSR.
         type: path
         required: true
       certificate:
         description:
           - Absolute path of the certificate. If the issuer returns a chain, it follows in the same file.
-          - A new file gets the mode V(0644). An existing file keeps mode, owner and group. A file with anything but
-            certificates is never changed.
-          - If it is the same as O(keys[].key), the certificate goes into the key's own PEM file or PKCS#12 keystore.
+          - A new file has mode V(0644). An existing file keeps its mode, owner and group. A file that contains anything
+            other than certificates is never modified.
+          - If it is the same as O(keys[].key), the certificate is stored in the key's own PEM file or PKCS#12 keystore.
         type: path
         required: true
       issuer:
         description:
-          - Who issues the certificate if it is missing, in the form of C(keyops_issuer) of the role
-            P(keyops.lifecycle.certify#role). It stays on the controller.
-          - The task itself calls a CA whose key is a file on the controller, the PKI engine, and an ACME server with
-            C(webroot).
-          - The other issuers need tasks of their own, which that role has. The task returns their CSRs as C(waiting).
+          - The issuer to use if the certificate is missing, in the same format as C(keyops_issuer) of the role
+            P(keyops.lifecycle.certify#role). It is not sent to the host.
+          - The module directly supports a CA whose key file is on the controller, the PKI secrets engine, and an ACME
+            server with C(webroot).
+          - Other issuers require additional tasks, which that role provides. Their CSRs are returned in C(waiting).
         type: dict
       issued:
         description:
-          - The CA's reply as a text, which is certificates or PKCS#7 in PEM or base64. The certificate of the key and
-            its chain are picked from it, in whatever order they are.
-          - Without it, the file on the host at the path of O(keys[].certificate) with C(.issued) at the end. That file
-            may also be DER, and is removed once it is used or refused.
-          - A missing certificate needs one of them or O(keys[].issuer), except in check mode.
+          - The CA's response as text, either certificates or PKCS#7, in PEM or Base64. The key's certificate and its
+            chain are extracted from it, and may be in any order.
+          - If omitted, the response is read on the host from the path O(keys[].certificate) with the suffix C(.issued).
+            That file may also be in DER format. It is removed once it has been used or refused.
+          - If the certificate is missing, this option, that file or O(keys[].issuer) is required, except in check mode.
         type: str
       issued_by:
-        description: The issuer's own certificate, a text in PEM. Then its signature is verified.
+        description: >-
+          The issuing CA's certificate, as PEM text. If set, it is used to verify the signature of the new certificate.
         type: str
       issuer_id:
-        description: Any text that identifies the issuer. A warning reports a certificate installed under another one.
+        description: >-
+          An arbitrary identifier of the issuer. The module warns if the existing certificate was installed with a
+          different identifier.
         type: str
       days:
-        description: The validity period that was requested. A warning reports a new certificate with a shorter one.
+        description: The requested validity period in days. The module warns if a new certificate's is shorter.
         type: int
       renew:
-        description: Replace the certificate even if it is valid, whoever installed it.
+        description: Replace the certificate even if it is valid, and even if another tool installed it.
         type: bool
         default: false
       renew_days:
         description:
-          - How many days before its end a certificate is replaced by another one for the same key, but not before the
-            last third of its time.
-          - With V(0) it stays until it has ended. For keys in files, better replace the key together with its
-            certificate, as the role P(keyops.lifecycle.rotate#role) does.
+          - Renew the certificate with the same key this many days before it expires, but not before the last third of
+            its validity period.
+          - With V(0), the certificate is kept until it expires. For key files, it is better to replace the key together
+            with the certificate, as the role P(keyops.lifecycle.rotate#role) does.
         type: int
         default: 0
       replaces:
         description: For an ACME issuer, the identifier of the certificate that the new one replaces (RFC 9773).
         type: str
       usage:
-        description: The key's usage. The default is the usage in the request.
+        description: The key's usage. The default is the usage in the CSR.
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
       subject:
         description:
-          - This and the following options say what the request must ask for, as in M(keyops.lifecycle.csr). A request
-            that asks for anything else is an error, because otherwise the host would choose the names in its
+          - The expected subject. This and the following options specify what the CSR must contain, as in
+            M(keyops.lifecycle.csr). A CSR that differs is an error, so that a host cannot choose the names in its own
             certificate.
-          - Without O(keys[].subject) and O(keys[].subject_alt_name) the request is not compared.
+          - If neither O(keys[].subject) nor O(keys[].subject_alt_name) is set, the CSR is not compared.
         type: raw
       subject_alt_name:
-        description: Further names.
+        description: The expected subject alternative names.
         type: list
         elements: str
         default: []
       extended_key_usage:
-        description: Purposes.
+        description: The expected extended key usages.
         type: list
         elements: str
         default: []
       certificate_authority:
-        description: Whether the certificate is an authority's.
+        description: Whether the CSR is for a CA certificate.
         type: bool
         default: false
       tls_feature:
-        description: Features of TLS.
+        description: The expected values of the TLS Feature extension.
         type: list
         elements: str
         choices: [status_request, status_request_v2]
         default: []
       extensions:
-        description: Further extensions.
+        description: Additional extensions.
         type: list
         elements: dict
         default: []
@@ -116,11 +119,11 @@ options:
             type: str
             required: true
           value:
-            description: Its value in DER, in hexadecimal.
+            description: DER-encoded value of the extension, in hexadecimal.
             type: str
             required: true
           critical:
-            description: Whether it is critical.
+            description: Whether the extension is critical.
             type: bool
             default: false
 """

@@ -17,7 +17,7 @@ options:
     required: true
     suboptions:
       key:
-        description: Key reference. A key on a token is known only by its certificate.
+        description: Key reference. A key on a token is identified only by its certificate.
         type: str
         required: true
       passphrase:
@@ -27,23 +27,24 @@ options:
         description: Absolute path of the certificate, followed by its chain. It may be the key's own file.
         type: path
       leaf:
-        description: Absolute path for a copy of the certificate alone.
+        description: Absolute path for a copy of the certificate without its chain.
         type: path
       chain:
         description:
-          - Absolute path for a copy of the chain alone.
-          - If O(keys[].certificate) has none, the chain in this file is kept as long as it names the issuer.
+          - Absolute path for a copy of the chain without the leaf certificate.
+          - If O(keys[].certificate) contains no chain, the chain in this file is kept as long as it matches the
+            certificate's issuer.
         type: path
       fullchain:
-        description: Absolute path for a copy of both.
+        description: Absolute path for a copy of the certificate followed by its chain.
         type: path
       reload:
-        description: Names of the services to reload, for the results.
+        description: Names of the services to reload. They are only returned in the results.
         type: list
         elements: str
         default: []
       restart:
-        description: Names of the services to restart, for the results.
+        description: Names of the services to restart. They are only returned in the results.
         type: list
         elements: str
         default: []

@@ -12,7 +12,7 @@ class ModuleDocFragment:
 options:
   state_dir:
     description:
-      - Folder on the host for receipts and for the one-time keys of open recovery requests.
+      - Directory on the host for receipts and for the ephemeral keys of pending recovery requests.
       - The default is C(/var/lib/keyops) for root, and C($XDG_STATE_HOME/keyops) or C(~/.local/state/keyops) for
         other users.
     type: path
@@ -32,13 +32,14 @@ options:
 options:
   policy:
     description:
-      - A policy, which says what keys of each usage may be. A key or request that breaks a rule is refused before
-        anything changes, with the error class C(PolicyRefused). The message names the rule, its value, its source and
-        the remedy.
+      - The key policy, which sets rules for each usage. A key or CSR that violates a rule is refused with the error
+        class C(PolicyRefused) before anything changes. The message names the rule, its value, its source and the
+        remedy.
       - A dictionary, or the name of a built-in profile, V(default), V(nist-sp800-57), V(cnsa-2.0) or V(cabf-smime).
-      - In a dictionary, C(extends) names a profile, and C(usages) and C(all_usages) override single rules of it.
-      - It is read on the controller, and no host gets it. The format is in the collection's C(policy.md).
-      - Without it, nothing is compared with a policy.
+      - In a dictionary, C(extends) names a profile, and C(usages) and C(all_usages) override individual rules.
+      - The policy is evaluated on the controller and is not sent to hosts. See C(docs/reference/policy.md) for the
+        format.
+      - If omitted, no policy is enforced.
     type: raw
 """
 
@@ -46,18 +47,19 @@ options:
 options:
   agent_files:
     description:
-      - Absolute path of a folder on the controller, for recovery agents who cannot reach the vault.
-      - M(keyops.lifecycle.recovery_request) writes a file C(*.request) for each agent there. The agent approves with
-        it, and sends back a file C(*.approval). Put it into the same folder. The modules that recover keys read all of
-        them.
-      - The files hold public facts, and data that only this one agent can open. You may send them by mail or chat.
+      - Absolute path of a directory on the controller, for recovery agents who cannot reach the vault.
+      - M(keyops.lifecycle.recovery_request) writes a C(*.request) file there for each agent. The agent uses it to
+        approve, and returns a C(*.approval) file, which you put in the same directory. The modules that recover keys
+        read all of these files.
+      - The files contain only public information and data that is encrypted to that agent, so they can be sent by email
+        or chat.
     type: path
 """
 
     EXPECTED_HEADS = r"""
 options:
   expected_heads:
-    description: Earlier heads of the log. It must still have each of them.
+    description: Previously recorded heads of the event log. The log must still contain all of them.
     type: list
     elements: dict
     default: []
@@ -91,16 +93,17 @@ options:
     REVOCATIONS = r"""
 options:
   reason:
-    description: Why, for the event log.
+    description: The reason, which is recorded in the event log.
     type: str
     required: true
   revoked:
-    description: What the issuers have done with RV(ignore:to_revoke), each row with C(digest), C(state) and C(problem).
+    description: >-
+      The results of submitting RV(ignore:to_revoke) to the issuers. Each item has C(digest), C(state) and C(problem).
     type: list
     elements: dict
     default: []
   revoked_by_hand:
-    description: Serial numbers, in hexadecimal, of certificates that you have had revoked yourself.
+    description: Serial numbers, in hexadecimal, of certificates that were revoked manually.
     type: list
     elements: str
     default: []

@@ -11,7 +11,7 @@ class ModuleDocFragment:
     DOCUMENTATION = r"""
 options:
   agent:
-    description: Name of the agent in its recovery groups.
+    description: The agent's name in the recovery groups.
     type: str
     required: true
   encryption_key:
@@ -25,12 +25,12 @@ options:
     type: str
   encryption_key_pin:
     description: >-
-      User PIN of the smart card that O(encryption_key) is on, unless C(pin-source) is in the URI. It is tried once, and
-      each card is logged in to once.
+      User PIN of the smart card that holds O(encryption_key), unless the URI has C(pin-source). The module tries the
+      PIN only once, and logs in to each card only once.
     type: str
   wrapping_key:
     description: >-
-      Key reference of the agent's wrapping key on this machine, the key of its
+      Key reference of the agent's wrapping key on this machine, which must match their
       O(keyops.lifecycle.key_archive#module:recovery_groups[].agents[].wrapping_certificate). Needed for keys that were
       archived from a token.
     type: str
@@ -39,15 +39,15 @@ options:
     type: str
   wrapping_key_pin:
     description: >-
-      User PIN of the smart card that O(wrapping_key) is on, unless C(pin-source) is in the URI. It is tried once, and
-      each card is logged in to once.
+      User PIN of the smart card that holds O(wrapping_key), unless the URI has C(pin-source). The module tries the PIN
+      only once, and logs in to each card only once.
     type: str
   post_quantum_key:
     description: >-
-      Path of the agent's ML-KEM key, the key of its
+      Path of the agent's ML-KEM key, which must match their
       O(keyops.lifecycle.key_archive#module:recovery_groups[].agents[].post_quantum_certificate). Needed for shares that
       have the post-quantum layer. This machine then needs cryptography 48 or later. The default is C(post-quantum.key)
-      in the folder of O(encryption_key), where the role P(keyops.lifecycle.agent#role) makes it.
+      in the directory of O(encryption_key), where the role P(keyops.lifecycle.agent#role) generates it.
     type: path
   post_quantum_key_passphrase:
     description: Passphrase of O(post_quantum_key). The default is O(encryption_key_passphrase).

@@ -11,7 +11,7 @@ class ModuleDocFragment:
     DOCUMENTATION = r"""
 options:
   keys:
-    description: The keys. Everything about one key is in one item, and no two items name the same file.
+    description: The keys to manage, one item per key. No two items may refer to the same file.
     type: list
     elements: dict
     required: true
@@ -20,31 +20,32 @@ options:
         description:
           - Key reference. The absolute path of the key's file, or the C(pkcs11:) URI
             (RFC 7512) of a key on a token.
-          - A URI names the library (C(module-path)), the token (C(token) or C(serial)) and the key's label (C(object)).
-            It may name the ID of a new key (C(id)), which otherwise is the first 20 bytes of the key ID, and the file
-            with the PIN (C(pin-source=file:/path)). A PIN in the URI is rejected.
-          - The folder of a file is made where only that one is missing.
-          - On a token, the library python-pkcs11 is needed. No label is used twice.
+          - A URI specifies the library (C(module-path)), the token (C(token) or C(serial)) and the key's label
+            (C(object)). It may also specify a PIN file (C(pin-source=file:/path)) and the object ID of a new key
+            (C(id), by default the first 20 bytes of the key ID). A URI that contains the PIN itself is rejected.
+          - The parent directory of a key file is created if it is missing, but higher directories are not.
+          - Keys on tokens require the python-pkcs11 library. Labels must be unique.
         type: str
         required: true
       pin:
         description:
-          - User PIN of the token. It is tried once. For keys on tokens only, unless C(pin-source) is in the URI.
+          - User PIN of the token, unless the URI has C(pin-source). It is tried only once. For keys on tokens only.
         type: str
       usage:
         description:
-          - What the key is for, one value per key. Required for O(keys[].state=present).
-          - V(key_transport) keys decrypt keys and messages, V(key_agreement) keys agree on them. These can be archived.
+          - The key's single usage. Required for O(keys[].state=present).
+          - V(key_transport) keys decrypt keys and messages, V(key_agreement) keys derive shared secrets. These can be
+            archived.
           - V(signature), V(certificate_signing) and V(authentication) keys sign. These can never be archived.
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
       algorithm:
         description:
-          - Algorithm and size. Without it, an existing key may have any, and a new one is V(rsa-3072) for
-            O(keys[].usage=key_transport) and V(ec-p256) for every other usage.
+          - Algorithm and key size. If omitted, any existing key is accepted, and a new key is V(rsa-3072) for
+            O(keys[].usage=key_transport) and V(ec-p256) for all other usages.
           - RSA keys can have every usage but V(key_agreement), the C(ec) keys every usage but V(key_transport).
-          - The C(brainpool) curves (RFC 5639) are for S/MIME in Germany. Where the host's library lacks them, the error
-            says so.
+          - The C(brainpool) curves (RFC 5639) are for S/MIME in Germany. The task fails if the host's cryptographic
+            library does not support them.
           - V(ed25519) and V(ed448) can only sign, V(x25519) and V(x448) can only have O(keys[].usage=key_agreement).
         type: str
         choices:
@@ -65,57 +66,57 @@ options:
           - x448
       state:
         description:
-          - V(present) makes sure that there is a key with this O(keys[].usage) and O(keys[].algorithm).
+          - V(present) ensures that a key with this O(keys[].usage) and O(keys[].algorithm) exists.
           - V(absent) removes the key. See O(keys[].destroy_unarchived).
         type: str
         choices: [present, absent]
         default: present
       certificate:
         description:
-          - Absolute path of the key's certificate, which need not exist yet. Another program's key file is kept as it
-            is if this certificate agrees with O(keys[].usage).
-          - If it is the same as O(keys[].key), the key lives in a combined PEM file or a PKCS#12 keystore. A new file
-            is a keystore if its name ends in C(.p12) or C(.pfx). A keystore holds one key, which signs or
-            authenticates.
+          - Absolute path of the key's certificate, which need not exist yet. A key file from another program is left
+            unchanged if this certificate is consistent with O(keys[].usage).
+          - If it is the same as O(keys[].key), the key is stored in a combined PEM file or a PKCS#12 keystore. A new
+            file is a keystore if its name ends in C(.p12) or C(.pfx). A keystore holds a single signing or
+            authentication key.
         type: path
       regenerate:
         description:
-          - What happens to an existing key that is not as the options say.
+          - What to do if an existing key does not match the options.
           - V(never) keeps it with a warning.
-          - V(fail) ends with an error that names the difference, and nothing is changed.
+          - V(fail) fails with an error that describes the difference, and changes nothing.
           - V(partial_idempotence) replaces it when algorithm or usage differ.
-          - V(full_idempotence) also replaces it when its protection differs.
-            That is when it is encrypted and should not be, or the other way round, when it is not in PKCS#8 format,
-            or when nothing shows its usage. On a token, when its attributes are not those of its usage.
-          - V(always) makes a new key on every run.
+          - V(full_idempotence) also replaces a key file that is unexpectedly encrypted or unencrypted, is not in PKCS#8
+            format, or has no usage evidence, and a key on a token whose attributes do not match its usage.
+          - V(always) generates a new key on every run.
         type: str
         choices: [never, fail, partial_idempotence, full_idempotence, always]
         default: fail
       archive:
         description:
           - Whether a nonsigning key on a token can be archived later. For keys on tokens only.
-          - V(required) makes no key that the token cannot wrap, because it could never be archived. An existing key
-            that cannot leave the token is kept if this host's receipt shows its archive, as after
+          - V(required) refuses to generate a key that the token cannot wrap, because it could never be archived. An
+            existing non-extractable key is kept if the host has an archive receipt for it, as it does after
             M(keyops.lifecycle.key_recovery).
-          - V(possible) lets other keys of the token wrap it, if the token can.
-          - V(never) makes a key that never leaves the token, not even wrapped.
-          - Keys that sign are always made like that.
+          - V(possible) allows the key to be wrapped by other keys on the token, if the token supports that.
+          - V(never) generates a non-extractable key, which cannot leave the token even in wrapped form.
+          - Signing keys are always non-extractable.
         type: str
         choices: [required, possible, never]
         default: possible
       unwrap:
         description:
-          - Whether a key of the usage V(key_transport) on a token may also unwrap keys into that token (C(CKA_UNWRAP)),
-            for software that gets its session keys so. Its public half never wraps there.
-          - A key that M(keyops.lifecycle.key_recovery) brings back only decrypts, and is kept so where this host's
-            receipt shows its archive.
+          - Whether a V(key_transport) key on a token may also unwrap keys into that token (C(CKA_UNWRAP)), for software
+            that obtains session keys this way. The public key is never allowed to wrap keys on the token.
+          - A key restored by M(keyops.lifecycle.key_recovery) can only decrypt. It is left unchanged if the host has an
+            archive receipt for it.
         type: bool
         default: false
       request:
         description:
-          - Makes the certificate request of a new nonsigning key on a token. Such a key can sign nothing later.
-          - The request is kept in the state folder until M(keyops.lifecycle.csr) hands it out.
-          - An existing key without its request is kept, with a warning.
+          - Creates the CSR while a nonsigning key is being generated on a token, because the key cannot sign
+            afterwards.
+          - The CSR is kept in the state directory until M(keyops.lifecycle.csr) writes it.
+          - An existing key that has no such CSR is kept, with a warning.
           - For keys on tokens only.
         type: dict
         suboptions:
@@ -123,17 +124,17 @@ options:
             description: The distinguished name, as in M(keyops.lifecycle.csr).
             type: raw
           subject_alt_name:
-            description: Further names, as in M(keyops.lifecycle.csr).
+            description: Subject alternative names, as in M(keyops.lifecycle.csr).
             type: list
             elements: str
             default: []
           extended_key_usage:
-            description: Purposes, as in M(keyops.lifecycle.csr).
+            description: Extended key usages, as in M(keyops.lifecycle.csr).
             type: list
             elements: str
             default: []
           extensions:
-            description: Further extensions, as in M(keyops.lifecycle.csr).
+            description: Additional extensions, as in M(keyops.lifecycle.csr).
             type: list
             elements: dict
             default: []
@@ -143,24 +144,24 @@ options:
                 type: str
                 required: true
               value:
-                description: Its value in DER, in hexadecimal.
+                description: DER-encoded value of the extension, in hexadecimal.
                 type: str
                 required: true
               critical:
-                description: Whether it is critical.
+                description: Whether the extension is critical.
                 type: bool
                 default: false
       sealed:
         description:
-          - Whether nobody can change the key's attributes any more, not even its label.
-          - V(false) is for the successor of a signing key, which is sealed when it takes its place. For keys on tokens
-            only.
+          - Whether to make the key's attributes, including its label, permanently read-only.
+          - Use V(false) for the successor of a signing key. Its attributes become read-only when it replaces the old
+            key. For keys on tokens only.
         type: bool
         default: true
       accept_findings:
         description:
-          - A signing key is made on a token only if the token enforces every property that M(keyops.lifecycle.hsm_info)
-            probes. Name here the properties that it need not enforce.
+          - Names of properties that the token is not required to enforce. By default, a signing key is generated only
+            on a token that enforces every property that M(keyops.lifecycle.hsm_info) probes.
           - The token is probed once, and again when its firmware or library changes. For keys on tokens only.
         type: list
         elements: str
@@ -168,40 +169,41 @@ options:
       passphrase:
         description:
           - For key files only, as are O(keys[].mode), O(keys[].owner) and O(keys[].group).
-          - Encrypts a new key (PBES2 with PBKDF2 and AES-256-CBC), and opens an existing one.
-          - A new key gets no passphrase with a line break at its end, as C(echo) adds one for C(ansible-vault). An
-            existing key still opens with it, with a warning.
+          - Encrypts a new key (PBES2 with PBKDF2 and AES-256-CBC), and decrypts an existing one.
+          - For a new key, a passphrase with a trailing newline is rejected (C(echo) adds one when piped to
+            C(ansible-vault)). An existing key is still decrypted with such a passphrase, with a warning.
           - Keep it in Ansible Vault. When a template in a plain variables file fails, Ansible prints the line.
         type: str
       mode:
         description:
-          - Mode of the file in octal, in quotes. It may let its owner and its group read and write, and nobody else.
-          - Without it, a new file gets V(0600), and an existing file keeps its mode. The same holds for O(keys[].owner)
-            and O(keys[].group), and always for the access control list and the other extended attributes. A key that
-            replaces another one gets all of them from its file.
+          - Permissions of the key file, as a quoted octal number. At most, the owner and the group may have read and
+            write access.
+          - If omitted, a new file has mode V(0600) and an existing file keeps its mode. An existing file also keeps its
+            owner and group unless O(keys[].owner) or O(keys[].group) is set, and always keeps its ACL and other
+            extended attributes. A replacement key inherits all of these from the old file.
         type: str
       owner:
         description:
-          - Name or number of the user that the file belongs to. Without it, a new file belongs to the user that the
-            task runs as.
+          - Name or ID of the user that owns the key file. By default, a new file is owned by the user that runs the
+            task.
         type: str
       group:
         description:
-          - Name or number of the group that the file belongs to. Without it, the host chooses the group of a new file.
+          - Name or ID of the group that owns the key file. By default, a new file has the system's default group.
         type: str
       destroy_unarchived:
         description:
-          - Lets a key that is not known to sign be replaced or removed although its archive is not confirmed.
-          - What was encrypted to such a key is then lost for good.
+          - Whether a key that is not known to be a signing key may be replaced or removed without a confirmed archive.
+          - Data encrypted to such a key is then permanently lost.
         type: bool
         default: false
       lost:
         description:
-          - What happens when there is no key and the O(vault) says that an archived one belongs there.
-          - V(fail) makes no other key in its place. The task does the other keys, then fails with the class C(KeyLost)
-            and the command that asks for the lost key.
-          - V(replace) makes a new key and leaves an event. So does O(keys[].regenerate=always). What was encrypted to
-            the lost key stays closed until that is recovered.
+          - What to do if the key is missing but O(vault) has an archived key for this location.
+          - V(fail) does not generate a replacement. The task processes the other keys, then fails with the error class
+            C(KeyLost) and shows the command that requests recovery.
+          - V(replace) generates a new key and logs an event, as does O(keys[].regenerate=always). Data encrypted to the
+            lost key cannot be decrypted until that key is recovered.
         type: str
         choices: [fail, replace]
         default: fail

@@ -12,8 +12,9 @@ class ModuleDocFragment:
 options:
   recovery_groups:
     description:
-      - Who can recover the keys. Each group can do it alone, when O(recovery_groups[].threshold) of its agents agree.
-      - An escrow group of a third party is one more group.
+      - The groups that can recover the keys. Any one group is sufficient, if O(recovery_groups[].threshold) of its
+        agents approve.
+      - A third party's escrow group is configured like any other group.
     type: list
     elements: dict
     suboptions:
@@ -22,7 +23,7 @@ options:
         type: str
         required: true
       threshold:
-        description: How many agents must agree (m of n).
+        description: Number of agents who must approve (m of n).
         type: int
         default: 2
       lost:
@@ -33,11 +34,12 @@ options:
         elements: str
       successors:
         description:
-          - By the name of an agent who has left this group, the name of their successor, or null if there is none.
+          - Maps the name of each agent who has left this group to the name of their successor, or to null if there is
+            none.
           - Needed only for a predecessor in O(recovery_groups[].lost), or to choose among several successors.
         type: dict
       recipient:
-        description: The agent whose machine restores lost shares or makes new ones. By default one is proposed.
+        description: The agent whose machine restores lost shares or creates new ones. By default one is proposed.
         type: str
       prover:
         description: The agent whose machine verifies new shares. By default one is proposed.
@@ -69,13 +71,14 @@ options:
             type: str
           post_quantum_certificate:
             description: >-
-              PEM text of the ML-KEM certificate of the agent. Shares of this agent then get a post-quantum layer
-              before they are stored. The controller needs cryptography 48 or later. Hosts need nothing.
+              The agent's ML-KEM certificate, as PEM text. If set, a post-quantum encryption layer is added to the
+              agent's shares before they are stored. Requires cryptography 48 or later on the controller, but not on
+              hosts.
             type: str
   minimum_threshold:
     description:
       - Groups with a smaller threshold are rejected.
-      - V(1) permits groups in which every single agent can open every key.
+      - V(1) permits groups in which a single agent can recover every key.
     type: int
     default: 2
 """
@@ -84,9 +87,9 @@ options:
 options:
   recovery_groups:
     description:
-      - The recovery groups of all hosts as they are configured today, in the form that M(keyops.lifecycle.key_archive)
-        takes. Only their agents count towards recoverability, except those whom a group lists in C(lost).
-      - Without any, the agents in the newest revision of each record are taken for today's.
+      - The current recovery groups of all hosts, in the same format as for M(keyops.lifecycle.key_archive). Only their
+        agents count towards recoverability, excluding those listed in C(lost).
+      - If empty, the agents in the latest revision of each record are assumed to be current.
     type: list
     elements: dict
     default: []
@@ -95,7 +98,7 @@ options:
     OPTIONAL_SUCCESSOR = r"""
 options:
   successor:
-    description: Who takes this agent's place. Compare the certificates with what the successor tells you in person.
+    description: The person who replaces this agent. Verify the certificates with the successor in person.
     type: dict
     suboptions:
       name:
@@ -111,12 +114,12 @@ options:
         type: str
         required: true
       wrapping_certificate:
-        description: PEM text of the successor's wrapping certificate, which shares of keys from tokens need.
+        description: PEM text of the successor's wrapping certificate, required for keys that were archived from tokens.
         type: str
       post_quantum_certificate:
         description: >-
-          PEM text of the ML-KEM certificate of the agent. Shares of this agent then get a post-quantum layer
-          before they are stored. The controller needs cryptography 48 or later. Hosts need nothing.
+          The agent's ML-KEM certificate, as PEM text. If set, a post-quantum encryption layer is added to the agent's
+          shares before they are stored. Requires cryptography 48 or later on the controller, but not on hosts.
         type: str
 """
 

@@ -18,10 +18,10 @@ options:
     suboptions:
       key:
         description:
-          - Absolute path of the key. Its successor has the same path with C(.next) at the end. A predecessor that is
-            kept has a full stop and the first 16 digits of its key ID at the end.
-          - Or the C(pkcs11:) URI of a key on a token, which names it by its label (C(object=)) alone. The labels of
-            successor and predecessor have the same endings.
+          - Absolute path of the key. The successor has the same path with the suffix C(.next). A retained predecessor's
+            suffix is a dot and the first 16 digits of its key ID.
+          - Alternatively, the C(pkcs11:) URI of a key on a token, which must identify the key by label (C(object=))
+            only. The labels of the successor and predecessors have the same suffixes.
         type: str
         required: true
       pin:
@@ -31,11 +31,11 @@ options:
         description: Passphrase of the key, its successor and its predecessors.
         type: str
       usage:
-        description: What the key is for. It counts only if the key does not carry its usage.
+        description: The key's usage. Only used if no usage is stored in the key.
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
       algorithm:
-        description: The algorithm that the key should have. A key of another algorithm is due.
+        description: The algorithm that the key should have. A key with a different algorithm is due for rotation.
         type: str
         choices:
           - rsa-2048
@@ -56,18 +56,19 @@ options:
       certificate:
         description:
           - Absolute path of the key's certificate (PEM, the certificate first, then any chain). The successor's
-            certificate is expected at the same path with C(.next) at the end, and is renamed together with the key.
-          - A key without it needs no certificate.
-          - If it is the same as O(keys[].key), the key lives in a combined PEM file or a PKCS#12 keystore, and the
-            successor's certificate is expected with C(.crt.next) at the end.
+            certificate is expected at the same path with the suffix C(.next), and is renamed together with the key.
+          - If omitted, the key is rotated without a certificate.
+          - If it is the same as O(keys[].key), the key is stored in a combined PEM file or a PKCS#12 keystore, and the
+            successor's certificate must have the suffix C(.crt.next).
         type: path
       request:
-        description: Absolute path of the certificate request. The successor's, with C(.next), is renamed, too.
+        description: >-
+          Absolute path of the CSR. The successor's CSR has the suffix C(.next), and is renamed together with the key.
         type: path
       rotation_dir:
         description:
           - Absolute path of a directory on the same file system for the files of successor and predecessors.
-          - Their names there begin with that of their own directory, for example C(certs_site.pem.next).
+          - The file names are prefixed with the name of the original directory, for example C(certs_site.pem.next).
         type: path
       acme:
         description: >-
@@ -83,29 +84,33 @@ options:
             description: CA certificates on the controller that verify the server's TLS certificate.
             type: path
       issuer_id:
-        description: As in M(keyops.lifecycle.key_certificate). A certificate installed under another one is due.
+        description: >-
+          Identifier of the issuer, as in M(keyops.lifecycle.key_certificate). A certificate that was installed with a
+          different identifier is due for renewal.
         type: str
       reuse_key:
         description: When only the certificate is due, renew it for the same key.
         type: bool
         default: false
       split_shared:
-        description: Rotate a nonsigning key even if other hosts use it, too. This host then has a key of its own.
+        description: Rotate a nonsigning key even if other hosts share it. This host then has its own key.
         type: bool
         default: false
       archive:
-        description: Whether a nonsigning successor must be archived before it takes its place.
+        description: Whether a nonsigning successor must be archived before it replaces the old key.
         type: bool
         default: true
       mode:
         description:
-          - Permissions of the key file, in octal and in quotes. The successor gets them before it takes its place.
-          - Without it, the successor's file gets those of the old key's file, but never more than V(0660).
+          - Permissions of the key file, as a quoted octal number. They are applied to the successor before it replaces
+            the old key.
+          - If omitted, the successor inherits the permissions of the old key file, limited to V(0660).
         type: str
       owner:
-        description: Owner of the key file. Without it, the successor's file gets the owner of the old one (as root).
+        description: >-
+          Owner of the key file. If omitted and the task runs as root, the successor inherits the owner of the old file.
         type: str
       group:
-        description: Group of the key file. Without it, the successor's file gets the group of the old one.
+        description: Group of the key file. If omitted, the successor inherits the group of the old file.
         type: str
 """

@@ -12,8 +12,9 @@ class ModuleDocFragment:
 attributes:
   action_group:
     description: >-
-      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set an option of all modules in a play, which each of
-      them must have, and C(group/keyops.lifecycle.vault) to set O(vault) for all modules that have it.
+      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set defaults for all modules of this collection. Every
+      such module in the play must accept the options that you set. Use C(group/keyops.lifecycle.vault) to set O(vault)
+      for all modules that accept it.
     support: full
     membership:
       - keyops.lifecycle.all
@@ -21,16 +22,16 @@ attributes:
 options:
   vault:
     description:
-      - The central vault. It is used on the controller only and never reaches a host.
+      - Connection settings of the central vault. They are used only on the controller and are never sent to a host.
       - Set it once for all modules with C(module_defaults) and the action group C(group/keyops.lifecycle.vault).
     type: dict
     suboptions:
       backend:
         description:
-          - Where the vault is. V(sqlite) is the embedded one, a file on the controller. V(openbao) is a cluster of
-            vault servers, OpenBao or HashiCorp Vault; it needs the Python library C(hvac) on the controller.
+          - The storage backend. V(sqlite) is a file on the controller. V(openbao) is an OpenBao or HashiCorp Vault
+            cluster, and requires the Python library C(hvac) on the controller.
           - V(request_file) is a recovery request in a file, for an agent who cannot reach the vault. Only
-            M(keyops.lifecycle.recovery_approval) takes it.
+            M(keyops.lifecycle.recovery_approval) accepts it.
         type: str
         choices: [sqlite, openbao, request_file]
         default: sqlite
@@ -38,11 +39,11 @@ options:
         description:
           - For O(vault.backend=request_file), path of the file that the agent was sent.
           - For O(vault.backend=sqlite), path of the vault's file on the controller.
-          - A missing file is made with mode V(0600). A file that others can read is rejected.
+          - A missing file is created with mode V(0600). A file that other users can read is rejected.
         type: path
       url:
         description:
-          - For O(vault.backend=openbao), address of the server or of the load balancer before the cluster, such as
+          - For O(vault.backend=openbao), address of the server or of the load balancer in front of the cluster, such as
             V(https://vault.example.com:8200). Plain HTTP is rejected, except on loopback.
           - Without it, the environment variable E(BAO_ADDR) or E(VAULT_ADDR) on the controller is used.
         type: str
@@ -57,19 +58,19 @@ options:
         type: str
       ca_cert:
         description:
-          - For O(vault.backend=openbao), path on the controller of the certificates that the server's certificate must
-            chain to.
-          - Without it, E(BAO_CACERT) or E(VAULT_CACERT) is used. Without these, the certificates count that the Python
-            library C(requests) trusts. Those are C(certifi)'s or those of E(REQUESTS_CA_BUNDLE), not the system's
-            store.
+          - For O(vault.backend=openbao), path on the controller of the CA certificates that verify the server's
+            certificate.
+          - If omitted, E(BAO_CACERT) or E(VAULT_CACERT) is used. If neither is set, the CA bundle of the Python library
+            C(requests) is used (C(certifi) or E(REQUESTS_CA_BUNDLE)), not the system trust store.
         type: path
       validate_certs:
-        description: For O(vault.backend=openbao), whether the server's certificate is verified. Leave it on.
+        description: >-
+          For O(vault.backend=openbao), whether the server's certificate is verified. Disabling this is not recommended.
         type: bool
         default: true
       auth_method:
         description:
-          - For O(vault.backend=openbao), how to log in. One login serves all hosts of a play.
+          - For O(vault.backend=openbao), the authentication method. One login is shared by all hosts of a play.
         type: str
         choices: [token, approle, cert, jwt]
         default: token
@@ -139,7 +140,7 @@ def _describe(name: str, text: str, required: bool) -> str:
 ModuleDocFragment.MIGRATION = (  # type: ignore[attr-defined]
     "options:\n"
     + _describe("source", "The vault that everything is copied from.", True)
-    + _describe("destination", "The vault that everything is copied to. A missing SQLite vault is made.", True)
+    + _describe("destination", "The vault that everything is copied to. A missing SQLite vault is created.", True)
 )
 ModuleDocFragment.DESTROYER = "options:\n" + _describe(  # type: ignore[attr-defined]
     "destroyer_vault", "The same vault server with the duty C(destroyer), for the run that destroys old shares.", False

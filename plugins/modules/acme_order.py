@@ -67,13 +67,14 @@ results:
       type: str
       returned: always
     url:
-      description: URL of the order. V(null) if it failed, and in check mode, in which the server is not asked.
+      description: URL of the order. V(null) if it failed, and in check mode, in which the server is not contacted.
       type: str
       returned: always
     challenges:
       description: >-
-        What to publish, each with C(name) and C(value). For HTTP-01 they are the name and content of a file in
-        C(.well-known/acme-challenge), and for DNS-01 those of a TXT record. Names that are already valid have none.
+        The challenges to publish, each with C(name) and C(value). For HTTP-01 they are the name and content of a file
+        in C(.well-known/acme-challenge), and for DNS-01 those of a TXT record. Names that are already authorized have
+        none.
       type: list
       elements: dict
       returned: always

@@ -11,11 +11,12 @@ module: acme_revocation
 short_description: Revoke certificates at an ACME server
 version_added: 1.0.0
 description:
-  - Runs on the controller only. The account key signs, so no private key of the certificates is needed.
+  - Runs on the controller only. Requests are signed with the account key, so the certificates' private keys are not
+    needed.
   - Certificates that this server did not issue are reported and left alone.
 options:
   certificates:
-    description: The certificates, each a text in PEM.
+    description: The certificates to revoke, as PEM text.
     type: list
     elements: str
     required: true

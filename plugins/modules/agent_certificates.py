@@ -9,17 +9,17 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: agent_certificates
-short_description: Certify the keys of a recovery agent on the agent's own machine
+short_description: Issue a recovery agent's certificates on the agent's own machine
 version_added: 1.0.0
 description:
-  - Makes the signing certificate of a recovery agent, signed with its own key, and its encryption and wrapping
-    certificates, signed with the same signing key. They contain what their requests ask for.
-  - An existing certificate is kept, whoever issued it. A team with its own CA puts its certificates there.
-  - The role P(keyops.lifecycle.agent#role) uses this module. It exists because other ways to pass a passphrase to a
-    program show it to callbacks and debugging output.
+  - Issues a recovery agent's self-signed signing certificate, and the encryption and wrapping certificates, which are
+    signed with the same key. The contents are taken from the CSRs.
+  - An existing certificate is kept, regardless of its issuer. To use your own CA, put its certificates at these paths.
+  - The role P(keyops.lifecycle.agent#role) uses this module. Unlike an external command, it does not expose the
+    passphrase to callbacks or debug output.
 options:
   signing_request:
-    description: Path of the certificate request of the signing key.
+    description: Path of the signing key's CSR.
     type: path
     required: true
   signing_certificate:
@@ -27,7 +27,7 @@ options:
     type: path
     required: true
   encryption_request:
-    description: Path of the certificate request of the encryption key.
+    description: Path of the encryption key's CSR.
     type: path
     required: true
   encryption_certificate:
@@ -35,18 +35,19 @@ options:
     type: path
     required: true
   wrapping_request:
-    description: Path of the certificate request of the wrapping key. Needed with O(wrapping_certificate).
+    description: Path of the wrapping key's CSR. Required with O(wrapping_certificate).
     type: path
   wrapping_certificate:
     description:
       - Path of the wrapping certificate, for keys that are archived from tokens.
-      - Without it, there is none.
+      - If omitted, no wrapping certificate is issued.
     type: path
   encryption_key:
     description:
       - Key reference of the agent's encryption key.
-      - With it, the module seals a text to the certificate and opens it with this key, as for a share. If that fails,
-        no certificate is written. Cards differ in what they decrypt.
+      - If set, the module encrypts a test message to the certificate and decrypts it with this key, in the same way as
+        a share. If the test fails, no certificate is written. This detects smart cards that lack the required
+        decryption mechanism.
     type: str
   encryption_key_passphrase:
     description: Passphrase of O(encryption_key) in a file.
@@ -55,7 +56,7 @@ options:
     description: User PIN of the card that O(encryption_key) is on.
     type: str
   wrapping_key:
-    description: Key reference of the wrapping key, to be tried in the same way. Needs O(wrapping_certificate).
+    description: Key reference of the wrapping key, which is tested in the same way. Requires O(wrapping_certificate).
     type: str
   wrapping_key_passphrase:
     description: Passphrase of O(wrapping_key) in a file.
@@ -64,7 +65,7 @@ options:
     description: User PIN of the card that O(wrapping_key) is on.
     type: str
   days:
-    description: Days for which the certificates are valid.
+    description: Validity period of the certificates, in days.
     type: int
     default: 1095
 extends_documentation_fragment:
@@ -105,11 +106,11 @@ results:
       type: str
       returned: always
     changed:
-      description: Whether it was made, or would be.
+      description: Whether the file was created, or would be in check mode.
       type: bool
       returned: always
     certificate:
-      description: The certificate in PEM; null where a check run has yet to make it.
+      description: The certificate in PEM format. V(null) in check mode if it does not exist yet.
       type: str
       returned: always
 error_class:

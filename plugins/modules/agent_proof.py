@@ -9,19 +9,19 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: agent_proof
-short_description: Prove that a recovery agent still opens its shares
+short_description: Prove that a recovery agent can still decrypt their shares
 version_added: 1.0.0
 description:
-  - Opens a sample of the agent's shares, compares each with the record of its key, and answers a challenge for the
-    agent's encryption key. Then it signs a proof, which M(keyops.lifecycle.fleet_audit) reads.
-  - Runs on the agent's own machine, with C(connection=local); other connections are rejected. Nothing that is opened
-    leaves it, and no key is recovered.
+  - Decrypts a sample of the agent's shares, verifies each against its archive record, and answers a challenge to the
+    agent's encryption key. It then signs a proof, which M(keyops.lifecycle.fleet_audit) evaluates.
+  - Runs on the agent's own machine, with C(connection=local); other connections are rejected. No decrypted data leaves
+    the machine, and no key is recovered.
   - If a key is missing or damaged and the signing key still works, a failed proof is recorded. It cancels earlier ones.
-  - Run it now and then, and after every change of the agent's machine or card. A lost agent key is noticed before
-    somebody needs it.
+  - Run it periodically, and after every change of the agent's machine or smart card, so that a lost agent key is
+    detected before it is needed.
 options:
   sample:
-    description: How many revisions of records to open the shares of. They are drawn by chance.
+    description: Number of record revisions, chosen at random, whose shares are decrypted.
     type: int
     default: 20
 extends_documentation_fragment:
@@ -54,11 +54,11 @@ agent_id:
   returned: success
   type: str
 shares:
-  description: How many revisions name the agent.
+  description: Number of revisions that include the agent.
   returned: success
   type: int
 opened:
-  description: How many shares of the sample opened, and were right.
+  description: Number of sampled shares that were decrypted and verified.
   returned: success
   type: int
 results:
@@ -80,7 +80,7 @@ results:
       type: str
       returned: success
     problem:
-      description: Why it does not open, or is not the share of the record; null when it is right.
+      description: Why the share could not be decrypted or does not match the record. V(null) if it is valid.
       type: str
       returned: success
 error_class:

@@ -12,16 +12,16 @@ module: archive_status
 short_description: Report whether archived keys can be recovered today
 version_added: 1.0.0
 description:
-  - Compares every archived key with today's recovery agents, and lists open recovery requests and decisions, holds,
-    freezes, deposits, the last drill and the next steps.
+  - Compares every archived key with the current recovery agents, and lists pending recovery requests and decisions,
+    holds, freezes, deposits, the last drill and the next steps.
   - Runs on the controller, contacts no host, and does not change the vault. A vault server requires the duty
     C(auditor).
-  - The module does not fail when a key is not recoverable; test RV(not_recoverable). The playbook C(status) does.
+  - The module does not fail when a key is not recoverable; check RV(not_recoverable), as the playbook C(status) does.
 options:
   recovery_groups:
     description:
-      - The recovery groups of all hosts as they are configured today, in the form that M(keyops.lifecycle.key_archive)
-        takes. Required if the vault has archived keys.
+      - The current recovery groups of all hosts, in the same format as for M(keyops.lifecycle.key_archive). Required if
+        the vault contains archived keys.
   find:
     description:
       - Show the keys with this owner, host, e-mail address, certificate serial number, SHA-1 or SHA-256 thumbprint, or
@@ -29,8 +29,8 @@ options:
     type: str
   dest:
     description:
-      - File on the controller that gets RV(status) as JSON, with one item in C(keys) for each key, or for each key that
-        matches O(find). Only an earlier status file is replaced.
+      - File on the controller to which RV(status) is written as JSON, with one item in C(keys) for each key, or for
+        each key that matches O(find). Only an earlier status file is replaced.
     type: path
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups.present
@@ -69,7 +69,7 @@ results:
   type: list
   elements: dict
 lines:
-  description: The summary, or the keys that match O(find), as text for people. The wording may change.
+  description: The summary, or the keys that match O(find), as human-readable text. The wording may change.
   returned: success
   type: list
   elements: str

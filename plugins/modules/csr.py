@@ -9,23 +9,23 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: csr
-short_description: Request certificates that allow no more than the key's usage
+short_description: Generate certificate signing requests (CSRs) that match the key's usage
 version_added: 1.0.0
 description:
-  - Writes certificate requests (PKCS#10) for private keys in files or on PKCS#11 tokens, any number in one pass.
-  - The key usage in a request follows from the key's usage, and the extended key usage is limited by it. So a request
-    cannot ask for more than its key is for.
-  - A nonsigning key signs nothing but its own request, as proof of possession. It is certified only when this host
-    has the receipt of its archive and, with O(vault), when the vault has that archive.
-  - A signing key on a token signs there. A nonsigning one has the request that was made together with it (the option
-    C(request) of M(keyops.lifecycle.private_key)), and can sign no other. The module writes that request when this host
-    has the receipt. O(keys[].subject), O(keys[].subject_alt_name) and O(keys[].extended_key_usage) say the same as that
-    request, or are all left out.
-  - An existing request is kept if it says what the task asks for and its signature verifies. Otherwise it is replaced.
-    If anything else is at its path, that is an error.
-  - Keys of the types X25519 and X448 cannot sign. Another key of the same owner, which has a certificate already, signs
-    their request and states that the owner has the key (RFC 9883), see O(keys[].possession). Or issue their
-    certificates from the public key alone, which M(keyops.lifecycle.private_key_info) returns.
+  - Generates PKCS#10 certificate signing requests (CSRs) for any number of private keys, in files or on PKCS#11 tokens.
+  - The key's usage determines the key usage extension and restricts the extended key usages, so a CSR cannot request
+    more than the key is intended for.
+  - A nonsigning key signs only its own CSR, as proof of possession. The CSR is written only if the host has an archive
+    receipt for the key and, if O(vault) is set, the vault contains that archive.
+  - A signing key on a token signs its CSR on the token. A nonsigning key on a token cannot sign, so its CSR is created
+    when the key is generated (see the option C(request) of M(keyops.lifecycle.private_key)). This module writes that
+    CSR once the host has the receipt. O(keys[].subject), O(keys[].subject_alt_name) and O(keys[].extended_key_usage)
+    must match that CSR, or all be omitted.
+  - An existing CSR is kept if it matches the options and its signature is valid. Otherwise it is replaced. The task
+    fails if the path contains anything other than a CSR.
+  - X25519 and X448 keys cannot sign. Their CSR is signed with another, already certified key of the same owner, as a
+    statement of possession (RFC 9883); see O(keys[].possession). Alternatively, issue the certificate directly from the
+    public key, which M(keyops.lifecycle.private_key_info) returns.
 extends_documentation_fragment:
   - keyops.lifecycle.csr
   - keyops.lifecycle.options.policy
@@ -42,7 +42,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Request the certificates of a mail server
+- name: Generate the CSRs of a mail server
   keyops.lifecycle.csr:
     keys:
       - key: /etc/keyops/tls.key
@@ -77,11 +77,11 @@ results:
       type: str
       returned: always
     path:
-      description: Path of the request.
+      description: Path of the CSR.
       type: str
       returned: always
     changed:
-      description: Whether the request was written, or got another mode or owner, or would.
+      description: Whether the CSR was written or its mode or owner changed, or would be in check mode.
       type: bool
       returned: always
     key_id:
@@ -104,32 +104,33 @@ results:
       returned: always
       sample: CN=Mail Robot,O=Example
     subject_alt_name:
-      description: Further names, sorted.
+      description: The subject alternative names, sorted.
       type: list
       elements: str
       returned: always
     key_usage:
-      description: The bits of the key usage by their names in RFC 5280.
+      description: The key usage bits, named as in RFC 5280.
       type: list
       elements: str
       returned: always
       sample: [keyEncipherment, dataEncipherment]
     extended_key_usage:
-      description: The purposes, by name where it is known, otherwise as OID.
+      description: The extended key usages, by name if known, otherwise as OIDs.
       type: list
       elements: str
       returned: always
     certificate_authority:
-      description: Whether it asks for a certificate of an authority.
+      description: Whether the CSR requests a CA certificate.
       type: bool
       returned: always
     extensions:
-      description: The value of each further extension by its OID, in hexadecimal. C(tls_feature) is one of them.
+      description: The value of each additional extension by its OID, in hexadecimal. C(tls_feature) is one of them.
       type: dict
       returned: always
       sample: {"1.3.6.1.5.5.7.1.24": "3003020105"}
     request:
-      description: The request in PEM. V(null) if it has a challenge password, and in check mode if it would be written.
+      description: >-
+        The CSR in PEM format. V(null) if it has a challenge password, and in check mode if it would be written.
       type: str
       returned: always
 error_class:

@@ -13,18 +13,19 @@ short_description: Decrypt S/MIME messages, mailboxes and CMS files
 version_added: 1.0.0
 description:
   - Decrypts S/MIME messages, whole mailboxes and CMS or PKCS#7 files, in bulk, with keys of the host that it runs on.
-  - Encrypted parts of a message are replaced by their content, byte for byte; signatures inside stay. Everything else
-    stays as it is.
-  - Sources are only read. Outputs appear whole, with mode V(0600), and belong to the user that the module runs as.
-    Missing folders are made with V(0700).
+  - Encrypted parts of a message are replaced with their exact plaintext, including any inner signatures. Everything
+    else is left unchanged.
+  - Sources are never modified. Outputs are written atomically with mode V(0600), and are owned by the user that runs
+    the module. Missing directories are created with mode V(0700).
   - Everything that cannot be decrypted is listed with its reason, and stays encrypted in the output of a mailbox. The
     rest is decrypted.
-  - CMS with RSA PKCS#1 v1.5, RSA-OAEP and ECDH; AES in CBC, GCM and CCM, ChaCha20-Poly1305, 3DES, Camellia, and RC2
-    and DES where PyCryptodome is installed. DER, BER and PEM.
+  - Supports CMS with RSA PKCS#1 v1.5, RSA-OAEP and ECDH; AES in CBC, GCM and CCM, ChaCha20-Poly1305, 3DES, Camellia,
+    and RC2 and DES where PyCryptodome is installed. DER, BER and PEM.
 options:
   keys:
     description:
-      - The private keys. A message is decrypted with the one that it names. Give all generations of an owner's key.
+      - The private keys. Each message is decrypted with the key that it is addressed to, so list all of the owner's
+        current and past keys.
       - Either this or O(request_id) is needed.
     type: list
     elements: dict
@@ -32,141 +33,141 @@ options:
       key:
         description:
           - Key reference, an absolute path or a C(pkcs11:) URI.
-          - With several keys in one PKCS#12 file, C(#) behind the path names one, by its friendly name or the first
-            digits of its key ID (C(/srv/anna.p12#2019)).
-          - A key on a token stays there; the token decrypts or derives, with one login for all.
+          - To select one of several keys in a PKCS#12 file, append C(#) and the key's friendly name or a prefix of its
+            key ID (C(/srv/anna.p12#2019)).
+          - A key on a token never leaves it. The token performs the decryption or key agreement, with a single login.
         type: str
         required: true
       passphrase:
         description: Passphrase of an encrypted key file or PKCS#12 file.
         type: str
       pin:
-        description: User PIN of the token that O(keys[].key) is on. A C(pin-source=file:) in the URI does the same.
+        description: User PIN of the token that holds O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
       certificates:
         description:
-          - Paths on the host of the certificates that the key had or has, PEM or DER, several in a file where it is
-            PEM. Messages name one of them.
-          - Those in a PKCS#12 file are known without being named.
-          - Without any, the key is tried with every recipient of its type, which takes longer.
+          - Paths on the host of the key's current and past certificates, in PEM or DER format. A PEM file may contain
+            several. Messages identify their recipients by these certificates.
+          - Certificates in the key's PKCS#12 file are used automatically.
+          - If there are none, the key is tried with every recipient of its type, which takes longer.
         type: list
         elements: path
         default: []
   sources:
     description:
       - What to decrypt. With O(seal), an empty list is allowed in check mode only, which then reports whether the keys
-        of O(request_id) can be opened.
+        of O(request_id) can be recovered.
     type: list
     elements: dict
     required: true
     suboptions:
       src:
-        description: Absolute path of the file or folder. It is only read.
+        description: Absolute path of the source file or directory. It is never modified.
         type: path
         required: true
       dest:
         description:
-          - Absolute path of the output. It is a file, or a folder for a folder, an NTFS volume, an archive, or a .pst.
-            It must not be inside O(sources[].src) or another output.
-          - An existing file that was not made from this source is never replaced.
+          - Absolute path of the output. This is a file, or a directory if the source is a directory, an NTFS volume, an
+            archive, or a .pst. It must not be inside O(sources[].src) or another output.
+          - An existing file that was not created from this source is never replaced.
         type: path
         required: true
       kind:
         description:
-          - What it is. V(message) is one mail (C(.eml)), V(cms) a CMS or PKCS#7 file (C(.p7m), DER or PEM).
-          - V(mbox) is a mailbox in one file, V(maildir) a folder with C(cur) and C(new), with its subfolders. They are
-            read as they come, whatever their size.
-          - V(folder) is a folder with mails, mailboxes and encrypted files, also in folders below it, as mail programs
-            export them. O(sources[].dest) gets the same folders and names, and other files as they are. A data file of
-            Outlook (C(.pst), C(.ost)) or an archive (C(.zip), C(.tar)) counts as a folder that has it alone.
+          - The type of the source. V(message) is a single message (C(.eml)), V(cms) a CMS or PKCS#7 file (C(.p7m), DER
+            or PEM).
+          - V(mbox) is a single-file mailbox. V(maildir) is a directory with C(cur) and C(new), including its
+            subfolders. Both are streamed, so they can be of any size.
+          - V(folder) is a directory tree of messages, mailboxes and encrypted files, as exported by mail clients. The
+            tree is reproduced in O(sources[].dest), and other files are copied unchanged. An Outlook data file
+            (C(.pst), C(.ost)) or an archive (C(.zip), C(.tar)) is treated as a directory that contains only that file.
           - V(ntfs) is a raw image of an NTFS volume or of a whole disk, or a block device. Its EFS files are decrypted.
-            Those of a disk go into a folder C(partition-<number>) for each NTFS partition.
-          - V(auto) recognises them by their content.
+            For a disk, each NTFS partition is written to a directory C(partition-<number>).
+          - V(auto) detects the type from the content.
         type: str
         choices: [auto, message, cms, mbox, maildir, folder, ntfs]
         default: auto
       files:
         description:
-          - With V(ntfs), the files and folders of the volume to decrypt, as paths with slashes or backslashes, and with
-            or without a drive. Upper and lower case are the same.
-          - On a disk they are looked for in every partition, unless one stands in front (C(partition-2/Users)).
-          - Without any, all EFS files of the volume.
+          - For V(ntfs), the files and directories to decrypt. Paths are case-insensitive, may use slashes or
+            backslashes, and may include a drive letter.
+          - On a disk, every partition is searched, unless the path starts with a partition (C(partition-2/Users)).
+          - If empty, all EFS files on the volume are decrypted.
         type: list
         elements: str
         default: []
   on_failure:
     description:
-      - With V(fail), the task fails at its end if something was not decrypted. The rest has been written, and
-        RV(results) says what is missing.
+      - With V(fail), the task processes all items and then fails if any could not be decrypted. RV(results) lists the
+        failures.
       - With V(report), it only warns.
     type: str
     choices: [fail, report]
     default: fail
   report:
     description:
-      - Absolute path of a file that gets one line of JSON for every item of every source. It has C(src), C(item),
-        C(status) (V(decrypted), V(kept) or V(failed)), and where it says something C(reason), C(detail), C(message_id),
+      - Absolute path of a report with one line of JSON for each item of each source. Each line has C(src), C(item),
+        C(status) (V(decrypted), V(kept) or V(failed)) and, where applicable, C(reason), C(detail), C(message_id),
         C(offset) and C(key_ids).
-      - An existing file is replaced only if it is as an earlier run left it. It must not be a source, an output, a key
-        or a certificate, nor be inside one of them.
+      - An existing file is replaced only if it is unmodified output of an earlier run. It must not be a source, an
+        output, a key or a certificate, nor be inside one of them.
     type: path
   unwrap_signatures:
     description:
-      - Takes what was signed out of opaque signatures in what was decrypted, for readers without S/MIME. The output has
-        no proof then of who signed.
-      - O(report) says in C(signed_by) who it was, and when the signature does not fit. It is judged by the certificate
-        in the message, and against no authority.
+      - Whether to extract the content of opaque-signed data after decryption, for mail clients without S/MIME support.
+        The output then contains no proof of who signed it.
+      - In O(report), C(signed_by) names the signer and notes an invalid signature. The signature is verified with the
+        certificate in the message, which is not validated against any CA.
     type: bool
     default: false
   overview:
     description:
-      - Absolute path of a text file for people who work with the data. Its first screen says how many mails and files
-        can be read, how many not, why, and what to do.
-      - An existing file is replaced only if it is as an earlier run left it, as with O(report).
+      - Absolute path of a plain-text overview for the people who will use the data. It starts with how many messages
+        and files are readable, how many are not, why, and what to do.
+      - An existing file is replaced only if it is unmodified output of an earlier run, as with O(report).
     type: path
   request_id:
     description:
-      - ID of a recovery request that this host has open, and that enough agents have approved. All its keys are opened
-        in the memory of one process, with the certificates of their records, and none is ever written.
-      - It needs O(vault) and O(seal). When the folder is sealed, the event is written and the request's one-time key is
-        removed. Any later run verifies the folder, compares its summary with the newest event of the request, and
-        changes nothing.
+      - ID of a pending recovery request of this host that a quorum has approved. Its keys are recovered in the memory
+        of a single process and are never written to disk. Their certificates are taken from the archive records.
+      - Requires O(vault) and O(seal). Once the directory is sealed, an event is logged and the request's ephemeral key
+        is removed. Later runs only verify the directory and compare its summary with the request's latest event.
     type: str
   on_missing_key:
     description:
-      - What happens when the quorum opens only some keys of O(request_id). With V(fail), nothing is decrypted.
-      - With V(report), the others are used. The missing ones are named in the warnings, the summary and the event, and
-        items that need them are among the failures. The request ends anyway.
+      - What to do if only some keys of O(request_id) can be recovered. With V(fail), nothing is decrypted.
+      - With V(report), the recovered keys are used. The missing keys are listed in the warnings, the summary and the
+        event, and items that need them count as failures. The recovery request is still closed.
     type: str
     choices: [fail, report]
     default: fail
   seal:
     description:
-      - Seals the folder that has all outputs. Its files get mode V(0400), and a summary is written that names the
-        SHA-256 of every file that was read and written, the keys, the agents who approved, and what failed.
+      - Seals the directory that contains all outputs. Its files are set to mode V(0400), and a signed summary records
+        the SHA-256 digest of every input and output file, the keys, the approving agents and the failures.
       - If an item fails because of the host, a file or a token, and not because of its data, nothing is sealed and the
-        task fails; O(request_id) stays open.
-      - A folder that is sealed already is verified and left alone. M(keyops.lifecycle.data_recovery_info) verifies it
-        at any time, and so do C(openssl) and C(sha256sum).
+        task fails; O(request_id) remains pending.
+      - A directory that is already sealed is verified and left unchanged. You can verify it at any time with
+        M(keyops.lifecycle.data_recovery_info), or with C(openssl) and C(sha256sum).
     type: dict
     suboptions:
       folder:
         description: >-
-          Absolute path of the folder. It is made with mode V(0700). An existing folder may contain only files of this
-          task.
+          Absolute path of the directory. It is created with mode V(0700). An existing directory may contain only files
+          from this task.
         type: path
         required: true
       signing_key:
         description: >-
-          Path of the key on this host that signs the summary. With O(request_id) it is the key that signed the request,
-          or the task fails.
+          Path of the key on this host that signs the summary. With O(request_id) it must be the key that signed the
+          recovery request.
         type: path
         required: true
       signing_key_passphrase:
         description: Passphrase of O(seal.signing_key).
         type: str
       signing_certificate:
-        description: Its certificate, renewed or not, as PEM text or as an absolute path on this host.
+        description: The signing key's original or renewed certificate, as PEM text or as an absolute path on this host.
         type: str
         required: true
 extends_documentation_fragment:
@@ -177,7 +178,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 attributes:
   check_mode:
-    description: Decrypts everything and writes nothing, so it reports what can be opened.
+    description: Decrypts everything and writes nothing, so it reports what can be decrypted.
     support: full
 seealso:
   - module: keyops.lifecycle.key_recovery
@@ -188,7 +189,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Decrypt a mailbox and a file of somebody who left
+- name: Decrypt a mailbox and a file of a former employee
   keyops.lifecycle.data_recovery:
     keys:
       - key: /etc/keyops/alice-2023.key
@@ -201,7 +202,7 @@ EXAMPLES = r"""
       - src: /home/alice/contract.p7m
         dest: /srv/case-17/contract.pdf
 
-- name: The same straight from a recovery request, into a sealed folder
+- name: Decrypt with the keys of a recovery request, into a sealed directory
   keyops.lifecycle.data_recovery:
     vault:
       path: /srv/keyops/vault.db
@@ -231,7 +232,7 @@ results:
       type: str
       returned: success
     kind:
-      description: What the source is.
+      description: The type of the source.
       type: str
       returned: success
     changed:
@@ -239,19 +240,19 @@ results:
       type: bool
       returned: success
     items:
-      description: How many messages or files the source has.
+      description: Number of messages or files in the source.
       type: int
       returned: success
     decrypted:
-      description: How many of them were decrypted.
+      description: Number of items that were decrypted.
       type: int
       returned: success
     kept:
-      description: How many have nothing to decrypt, and were kept as they are.
+      description: Number of items that had nothing to decrypt and were left unchanged.
       type: int
       returned: success
     failed:
-      description: How many could not be decrypted.
+      description: Number of items that could not be decrypted.
       type: int
       returned: success
     key_ids:
@@ -259,51 +260,51 @@ results:
       type: dict
       returned: success
     reasons:
-      description: How many could not be decrypted for which reason, by the class of the error.
+      description: Number of failed items by error class.
       type: dict
       returned: success
     unwrapped:
-      description: That opaque signatures were taken off.
+      description: Whether opaque signatures were removed.
       type: bool
       returned: with O(unwrap_signatures)
     missing_programs:
       description:
-        - Programs and libraries that this host does not have, and that may open some of what failed. When one of them
-          is installed, the next run tries again.
+        - Programs and libraries that are missing on this host and might handle some of the failed items. Once one is
+          installed, the next run retries.
       type: list
       elements: str
       returned: when something failed with V(DataUnsupported)
     failures:
-      description: The first 100 that could not be decrypted.
+      description: The first 100 items that could not be decrypted.
       type: list
       elements: dict
       returned: success
       contains:
         item:
-          description: Which one. The number of a mail, from 1, or the name of a file; empty when it is alone.
+          description: The message number (starting at 1) or the file name. Empty if the source is a single item.
           type: str
           returned: success
         reason:
           description: >-
-            Class of the error, stable across releases. V(NoKeyForData) for one that is encrypted to others,
+            Class of the error, stable across releases. V(NoKeyForData) for an item that is encrypted to other keys,
             V(DataNotOpened) for a wrong key or altered content, which cannot be distinguished, V(DataDamaged),
-            V(DataUnsupported), V(DataTooLarge), V(NotEncrypted), or one of the host.
+            V(DataUnsupported), V(DataTooLarge), V(NotEncrypted), or the class of an error on the host.
           type: str
           returned: success
         detail:
-          description: What is wrong, in a sentence.
+          description: Description of the error.
           type: str
           returned: success
         message_id:
-          description: The Message-ID of a mail.
+          description: The Message-ID of the message.
           type: str
           returned: when it has one
         offset:
-          description: Where the mail begins in its mailbox, in bytes.
+          description: Byte offset of the message in its mailbox.
           type: int
           returned: for mbox
 summary:
-  description: SHA-256 of the signed summary. The event in the log names the same. Empty in check mode.
+  description: SHA-256 of the signed summary. The same digest is recorded in the event log. Empty in check mode.
   returned: with O(seal)
   type: str
 error_class:

@@ -9,30 +9,30 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: data_recovery_info
-short_description: Verify folders of recovered data
+short_description: Verify sealed directories of recovered data
 version_added: 1.0.0
 description:
-  - Verifies the signed summary of a folder that M(keyops.lifecycle.data_recovery) has sealed, and every file in it. It
-    reports every file that was changed, removed or added.
+  - Verifies the signed summary of a directory that M(keyops.lifecycle.data_recovery) has sealed, and every file in it.
+    It reports every file that was changed, removed or added.
   - The module does not fail when something is wrong. Check RV(results[].sound) and RV(results[].problems).
   - The same can be done with C(openssl) and C(sha256sum) alone.
 options:
   folders:
-    description: The folders to verify.
+    description: The directories to verify.
     type: list
     elements: dict
     required: true
     suboptions:
       folder:
-        description: Absolute path of the folder.
+        description: Absolute path of the directory.
         type: path
         required: true
       signing_certificate:
         description:
           - The certificate of the requester who must have signed the summary, as PEM text or as an absolute path on
-            this host. It may have expired since. If another key signed, that is a problem that names the key.
-          - Without it, the certificate in the summary is used. Compare RV(results[].signed_by) then, or
-            RV(results[].summary) with the one in the event log.
+            this host. It may have expired since. A signature by any other key is reported as a problem.
+          - If omitted, the certificate in the summary is used. In that case, check RV(results[].signed_by), or compare
+            RV(results[].summary) with the digest in the event log.
         type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
@@ -46,14 +46,14 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Verify what was recovered
+- name: Verify the recovered data
   keyops.lifecycle.data_recovery_info:
     folders:
       - folder: /srv/cases/4712
         signing_certificate: /etc/keyops/requester.pem
   register: verified
 
-- name: Stop when anything in it is not as it was sealed
+- name: Fail if anything has changed since it was sealed
   ansible.builtin.assert:
     that: verified.results | map(attribute='sound') is all
 """
@@ -61,35 +61,36 @@ EXAMPLES = r"""
 RETURN = r"""
 results:
   description: >-
-    One item per item of O(folders), in the same order. All but RV(results[].folder), RV(results[].sealed),
-    RV(results[].sound) and RV(results[].problems) is V(null) when there is no summary that verifies.
+    One item per item of O(folders), in the same order. Everything except RV(results[].folder), RV(results[].sealed),
+    RV(results[].sound) and RV(results[].problems) is V(null) if there is no valid summary.
   returned: success
   type: list
   elements: dict
   contains:
     folder:
-      description: The folder.
+      description: Path of the directory.
       type: str
       returned: success
     sealed:
-      description: Whether it has a summary. Without one, the work in it did not end.
+      description: Whether the directory has a summary. If not, the data recovery did not finish.
       type: bool
       returned: success
     sound:
-      description: Whether the summary's signature verifies, and every file is as it was sealed.
+      description: Whether the summary's signature is valid and no file has changed since sealing.
       type: bool
       returned: success
     problems:
-      description: What is wrong. Of many files, the first are named.
+      description: The problems found. If many files are affected, only the first ones are listed.
       type: list
       elements: str
       returned: success
     request_id:
-      description: The recovery request that opened the keys. Empty when the keys were on the host.
+      description: ID of the recovery request that provided the keys. Empty if the keys were already on the host.
       type: str
       returned: success
     request_open:
-      description: Whether this host still has that request open. Then a run was killed before its end; run it again.
+      description: >-
+        Whether that request is still pending on this host. If so, the data recovery was interrupted; run it again.
       type: bool
       returned: success
     key_owner:
@@ -105,14 +106,14 @@ results:
       type: str
       returned: success
     created:
-      description: When the folder was sealed, UTC.
+      description: When the directory was sealed, UTC.
       type: str
       returned: success
       sample: "2026-01-31T12:00:00Z"
     keys:
       description: >-
-        The keys that were used, each with C(key_id), C(record), C(group), the C(agents) who approved, by the names that
-        the record has, and in the same order their C(agent_ids).
+        The keys that were used, each with C(key_id), C(record), C(group), C(agents) (the approving agents, as named in
+        the record) and C(agent_ids) (in the same order).
       type: list
       elements: dict
       returned: success
@@ -123,7 +124,7 @@ results:
       elements: dict
       returned: success
     sources:
-      description: What was read, with counts.
+      description: The sources, with item counts.
       type: list
       elements: dict
       returned: success
@@ -132,12 +133,12 @@ results:
       type: int
       returned: success
     failures:
-      description: The first of them, each with its reason.
+      description: The first failed items, each with its reason.
       type: list
       elements: dict
       returned: success
     outputs:
-      description: How many files are in the folder, without the summary and the list of them.
+      description: Number of files in the directory, excluding the summary and the file list.
       type: int
       returned: success
     inputs:
@@ -149,7 +150,7 @@ results:
       type: str
       returned: success
     summary:
-      description: SHA-256 of the signed summary. The event in the log names the same.
+      description: SHA-256 of the signed summary. The same digest is recorded in the event log.
       type: str
       returned: success
 error_class:

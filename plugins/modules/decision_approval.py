@@ -12,21 +12,22 @@ module: decision_approval
 short_description: Approve a decision about archived keys, as one of their agents
 version_added: 1.0.0
 description:
-  - Runs on the agent's own machine, with C(connection=local); other connections are rejected. No share is opened.
-  - For the purpose V(protect), it sees first that the agent's post-quantum key opens the layer of each of its shares.
+  - Runs on the agent's own machine, with C(connection=local); other connections are rejected. No share is decrypted.
+  - For the purpose V(protect), it first verifies that the agent's post-quantum key can decrypt the post-quantum layer
+    of each of their shares.
   - In check mode it shows what the decision is about, and signs nothing.
 options:
   decision_id:
-    description: The decision's ID, as the agent got it out of band.
+    description: The decision's ID, which the agent received out of band.
     type: str
     required: true
   agent:
-    description: Name of the agent in its recovery groups.
+    description: The agent's name in the recovery groups.
     type: str
     required: true
   post_quantum_key:
     description: >-
-      Path of the agent's ML-KEM key, for the purpose V(protect). The default is C(post-quantum.key) in the folder of
+      Path of the agent's ML-KEM key, for the purpose V(protect). The default is C(post-quantum.key) in the directory of
       O(signing_key).
     type: path
   post_quantum_key_passphrase:
@@ -46,7 +47,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Approve
+- name: Approve a decision
   keyops.lifecycle.decision_approval:
     vault:
       path: /srv/keyops/vault.db
@@ -57,19 +58,19 @@ EXAMPLES = r"""
 
 RETURN = r"""
 decision_id:
-  description: The decision.
+  description: The decision ID.
   returned: success
   type: str
 purpose:
-  description: What it is for.
+  description: The purpose of the decision.
   returned: success
   type: str
 reason:
-  description: Why, as the requester says.
+  description: The reason given by the requester.
   returned: success
   type: str
 key_count:
-  description: How many keys it is about.
+  description: Number of keys that the decision covers.
   returned: success
   type: int
 key_owners:
@@ -84,13 +85,13 @@ holds:
   elements: dict
 former_agents:
   description: >-
-    C(name) and C(key_count) of each agent whose old shares go, because others are in their place now. For the purpose
+    C(name) and C(key_count) of each agent who has been replaced and whose old shares will be destroyed. For the purpose
     V(protect).
   returned: success
   type: list
   elements: dict
 requester:
-  description: C(subject) and C(key_id) of who asks.
+  description: C(subject) and C(key_id) of the requester.
   returned: success
   type: dict
 error_class:

@@ -12,14 +12,14 @@ module: decision_request
 short_description: Ask the agents of archived keys for a decision
 version_added: 1.0.0
 description:
-  - Asks the recovery agents to destroy the archive of some keys, or to lift a hold on them. It counts when a quorum of
-    each key's agents has approved it with M(keyops.lifecycle.decision_approval).
+  - Requests the recovery agents' consent to destroy archived keys, or to release a hold on them. The decision takes
+    effect when a quorum of each key's agents has approved it with M(keyops.lifecycle.decision_approval).
   - Give RV(decision_id) to the agents out of band.
 options:
   purpose:
     description: >-
-      What is to be decided. V(protect) destroys shares without a post-quantum layer that are in the vault with it, too,
-      or whose agent has been replaced.
+      The purpose of the decision. V(protect) destroys shares that lack a post-quantum layer, if the vault also has a
+      copy with the layer or if their agent has been replaced.
     type: str
     choices: [destroy, lift_hold, protect]
     required: true
@@ -29,11 +29,11 @@ options:
     elements: str
   key_owner:
     description: >-
-      In place of O(keys), all keys of this owner. With neither, O(purpose=protect) is about every key that is not
-      protected.
+      Selects all keys of this owner, instead of O(keys). If neither is set, O(purpose=protect) covers every key that is
+      not yet protected.
     type: str
   reason:
-    description: Why, 1 to 500 characters. The agents see it, and it is signed.
+    description: The reason, 1 to 500 characters. It is signed and shown to the agents.
     type: str
     required: true
   expires_in:
@@ -63,7 +63,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Ask to destroy the keys of somebody whose data must go
+- name: Request the destruction of an owner's keys after the retention period
   keyops.lifecycle.decision_request:
     vault:
       path: /srv/keyops/vault.db
@@ -80,20 +80,20 @@ id_file:
   returned: when the file was written
   type: str
 decision_id:
-  description: What the agents approve. In check mode there is none.
+  description: The ID that the agents need to approve the decision. There is none in check mode.
   returned: success
   type: str
 key_count:
-  description: How many keys it is about.
+  description: Number of keys that the decision covers.
   returned: success
   type: int
 key_owners:
-  description: Whose keys these are.
+  description: The owners of the keys.
   returned: success
   type: list
   elements: str
 summary:
-  description: A few lines for people, by key. The wording may change.
+  description: Human-readable summary, by key. The wording may change.
   returned: success
   type: list
   elements: str

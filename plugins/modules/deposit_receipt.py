@@ -9,11 +9,11 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: deposit_receipt
-short_description: Keep the receipt of a deposit
+short_description: Verify and store an escrow agency's receipt for a deposit
 version_added: 1.0.0
 description:
-  - Verifies an escrow agency's receipt and keeps it in the vault. Returns the keys of the agency's group whose newest
-    revision is not in that deposit, or that today's escrow agents cannot decrypt with it.
+  - Verifies an escrow agency's receipt and stores it in the vault. Returns the keys of the agency's group whose newest
+    revision is not in that deposit, or that the current escrow agents cannot decrypt with it.
 options:
   receipt:
     description: Absolute path of the receipt on the controller.
@@ -35,7 +35,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Keep the notary's receipt
+- name: Store the notary's receipt
   keyops.lifecycle.deposit_receipt:
     vault:
       path: /srv/keyops/vault.db
@@ -53,7 +53,7 @@ deposited:
   returned: success
   type: str
 key_count:
-  description: How many keys it has.
+  description: Number of keys in the deposit.
   returned: success
   type: int
 results:
@@ -67,7 +67,7 @@ results:
       type: str
       returned: success
     key_owner:
-      description: Whose key it is, as its record says.
+      description: The key owner, according to the record.
       type: str
       returned: success
     host:
@@ -80,12 +80,12 @@ results:
       returned: success
     state:
       description: >-
-        V(absent) if the key is not in the deposit, V(outdated) if it has a newer revision, V(unusable) if today's
+        V(absent) if the key is not in the deposit, V(outdated) if it has a newer revision, V(unusable) if the current
         escrow agents cannot decrypt it.
       type: str
       returned: success
     archived:
-      description: When, UTC.
+      description: When the key was archived (UTC).
       type: str
       returned: success
 error_class:

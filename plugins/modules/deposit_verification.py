@@ -13,11 +13,11 @@ short_description: Verify a deposit, and sign a receipt
 version_added: 1.0.0
 description:
   - An escrow agency runs this on its own machine, without the owner's vault. It compares every object of the deposit
-    with the signed manifest, and sees that each key has its sealed key and the shares of all the agency's agents.
-  - Then it writes a signed receipt, which goes back to the owner.
+    with the signed manifest, and checks that each key has its sealed key and the shares of all the agency's agents.
+  - It then writes a signed receipt, to be returned to the owner.
 options:
   depositor_certificate:
-    description: PEM text of the certificate that signs the owner's deposits, as the owner has handed it over in person.
+    description: PEM text of the certificate that signs the owner's deposits, received from the owner in person.
     type: str
     required: true
   receipt:
@@ -61,7 +61,7 @@ created:
   returned: success
   type: str
 key_count:
-  description: How many keys it has.
+  description: Number of keys in the deposit.
   returned: success
   type: int
 id_file:
@@ -73,12 +73,12 @@ digest:
   returned: success
   type: str
 key_owners:
-  description: Whose keys these are.
+  description: The owners of the keys.
   returned: success
   type: list
   elements: str
 left_out:
-  description: What the owner's vault has beside.
+  description: What the owner's vault contains that is not included in the deposit.
   returned: success
   type: list
   elements: str

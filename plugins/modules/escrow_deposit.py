@@ -12,10 +12,10 @@ module: escrow_deposit
 short_description: Write a deposit for an escrow agency
 version_added: 1.0.0
 description:
-  - Writes a file with everything that one recovery group needs to give keys back when their owner no longer exists. The
-    file is itself a vault, so the escrow agency works with it like any vault.
-  - It holds all revisions of the keys that the group can open, and the shares of this group alone. Nobody opens a key
-    with it without a quorum of the group's agents.
+  - Writes a file with everything that one recovery group needs to recover keys if the organization that owns them no
+    longer exists. The file is itself a vault, and the escrow agency uses it like any other.
+  - The deposit contains all revisions of the keys that the group can recover, and only this group's shares. Recovering
+    a key from it requires a quorum of the group's agents.
   - Each run writes the whole deposit. If nothing has changed since the last one, nothing is written.
 options:
   group:
@@ -56,15 +56,15 @@ EXAMPLES = r"""
 
 RETURN = r"""
 dest:
-  description: The deposit.
+  description: Path of the deposit.
   returned: success
   type: str
 key_count:
-  description: How many keys it has.
+  description: Number of keys in the deposit.
   returned: success
   type: int
 objects:
-  description: How many objects it has.
+  description: Number of objects in the deposit.
   returned: success
   type: int
 id_file:
@@ -72,13 +72,13 @@ id_file:
   returned: when the file was written
   type: str
 digest:
-  description: SHA-256 digest over all of them. The receipt names it.
+  description: SHA-256 digest over all objects. The receipt contains the same digest.
   returned: success
   type: str
 results:
   description: >-
-    The keys in the deposit that today's escrow agents cannot decrypt, as M(keyops.lifecycle.deposit_receipt) returns
-    them.
+    The keys in the deposit that the current escrow agents cannot decrypt, as M(keyops.lifecycle.deposit_receipt)
+    returns them.
   returned: success
   type: list
   elements: dict

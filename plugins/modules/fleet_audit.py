@@ -9,40 +9,40 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: fleet_audit
-short_description: Judge the private keys of a whole fleet
+short_description: Audit the private keys of all hosts
 version_added: 1.0.0
 description:
-  - Runs on the controller only. It judges the facts that M(keyops.lifecycle.private_key_info) gathered on every host
-    against the vault and a policy. It returns findings, each with a stable ID, severity, place and remedy, and an
+  - Runs on the controller only. It evaluates the facts that M(keyops.lifecycle.private_key_info) gathered on every host
+    against the vault and a policy. It returns findings, each with a stable ID, severity, location and remedy, and an
     inventory of all keys.
-  - Evidence that an archived key signs raises the alarm in the event log. The key is frozen if only a trusted authority
-    or the key itself can have made that evidence.
-  - The role P(keyops.lifecycle.audit#role) gathers, calls this module once and keeps the outcome.
+  - If there is evidence that an archived key signs, an alarm is written to the event log. The key is also frozen if
+    that evidence can only have come from a trusted CA or from the key itself.
+  - The role P(keyops.lifecycle.audit#role) gathers the facts, calls this module once and saves the result.
 options:
   gathered:
     description:
-      - By inventory name, what M(keyops.lifecycle.private_key_info) returned, with
+      - Maps each inventory name to the result of M(keyops.lifecycle.private_key_info) with
         O(keyops.lifecycle.private_key_info#module:search). A host with a failed result, or without one, is a finding.
       - For a large fleet, set O(keyops.lifecycle.private_key_info#module:spool). A spooled result can be audited once.
       - Either this or O(gathered_as) is needed.
     type: dict
   gathered_as:
     description:
-      - Name of the variable in which each host of the play has registered that result. It is read without a template,
+      - Name of the variable in which each host of the play has registered that result. It is read without templating,
         which halves the time for large fleets.
     type: str
   declared:
     description:
-      - By inventory name, the host's list C(keyops_keys). It says which usage, owner and mode a key is to have, and
-        whether it is to be archived and certified.
+      - Maps each inventory name to the host's C(keyops_keys), which specifies each key's expected usage, owner and
+        mode, and whether it should be archived and certified.
     type: dict
     default: {}
   tokens:
-    description: By inventory name, what M(keyops.lifecycle.hsm_info) with a probe returned.
+    description: Maps each inventory name to the result of M(keyops.lifecycle.hsm_info) with probing enabled.
     type: dict
     default: {}
   requesters:
-    description: By inventory name, the path of the certificate that signs the host's recovery requests.
+    description: Maps each inventory name to the path of the certificate that signs the host's recovery requests.
     type: dict
     default: {}
   policy:
@@ -52,33 +52,34 @@ options:
     type: raw
   trust_anchors:
     description:
-      - Certificates of authorities, as PEM texts. A certificate that chains to one of them and lets an archived key
-        sign freezes that key's archive.
-      - Authorities below them count as much. Path lengths, name constraints, dates and revocation are not checked.
+      - Trusted CA certificates, as PEM text. An archived key is frozen if a certificate that chains to one of them
+        allows the key to sign.
+      - Their intermediate CAs are equally trusted. Path lengths, name constraints, dates and revocation are not
+        checked.
     type: list
     elements: str
     default: []
   expiring_within:
-    description: An agent's certificate that ends within this time is a finding, 90 days at most.
+    description: Report agent certificates that expire within this period. The maximum is 90 days.
     type: str
     default: 30d
   weak_keys:
     description:
-      - Whether the Python library C(badkeys) searches for keys of broken generators and, with its blocklist, for
-        publicly known keys. V(auto) uses it if it is installed, and reports if it is not, V(required) fails without the
-        library or its blocklist, V(off) does not use it.
-      - Sizes and types are always judged.
+      - Whether to use the Python library C(badkeys) to detect keys from flawed generators and, with its blocklist,
+        publicly known keys. V(auto) uses the library if it is installed, and otherwise reports that it is missing.
+        V(required) fails without the library or its blocklist. V(off) disables the check.
+      - Key sizes and types are always checked.
     type: str
     choices: [auto, required, 'off']
     default: auto
   accepted:
-    description: Findings that somebody accepts for a time. They are returned and do not count.
+    description: Findings that are temporarily accepted. They are still returned, but are not counted.
     type: list
     elements: dict
     default: []
     suboptions:
       id:
-        description: ID or slug of the kind, such as V(KL003) or V(readable-by-others).
+        description: ID or slug of the finding type, such as V(KL003) or V(readable-by-others).
         type: str
         required: true
       host:
@@ -86,9 +87,9 @@ options:
         type: str
       place:
         description:
-          - Only at this place. C(*) stands for any text.
-          - A place without a whole first folder before its first C(*), such as C(/*) or C(/s*), needs a host, a key ID
-            or a fingerprint, too.
+          - Only at this location. C(*) matches any text.
+          - A pattern that has a wildcard in its top-level directory, such as C(/*) or C(/s*), also requires a host, a
+            key ID or a fingerprint.
         type: str
       key_id:
         description: Only for this key.
@@ -106,26 +107,29 @@ options:
         required: true
   expected_heads:
     description:
-      - Heads that the event log had before, such as the last audit's. The receipts of the hosts have more.
+      - Previously recorded heads of the event log, such as that of the last audit. The heads in the hosts' receipts are
+        checked in addition.
   known_log_problems:
-    description: Marks of problems with the log that are explained, from M(keyops.lifecycle.lifecycle_log_info).
+    description: >-
+      Marks that identify log problems which have been explained, as returned by M(keyops.lifecycle.lifecycle_log_info).
     type: list
     elements: str
     default: []
   known_lost_heads:
     description:
-      - Digests of heads whose loss is explained, from the finding KL021. The log need not have them any more, even if a
-        past audit, a receipt or O(expected_heads) has them.
+      - Digests of heads whose loss is explained, from the finding KL021. The log is no longer required to contain them,
+        even if a past audit, a receipt or O(expected_heads) lists them.
     type: list
     elements: str
     default: []
   log_signing_certificates:
-    description: Certificates of those who sign events, as PEM texts. A signed event must verify with one of them.
+    description: Certificates of the event signing keys, as PEM text. Every signed event must verify with one of them.
     type: list
     elements: str
     default: []
   respond:
-    description: Whether archived keys that sign are frozen and an alarm is written. They are findings in any case.
+    description: >-
+      Whether to freeze archived keys that sign and to log an alarm. They are reported as findings in either case.
     type: bool
     default: true
   fail_at:
@@ -135,15 +139,16 @@ options:
     default: never
   limit:
     description: >-
-      The limit of the play (C(ansible_limit)). The outcome then says that it covers only a part of the fleet.
+      The limit of the play (C(ansible_limit)). If set, the result states that it covers only part of the fleet.
     type: str
   outcome_dir:
     description:
-      - Folder on the controller, an absolute path, where the outcome is kept as C(audit.json), its numbers in
-        C(history), and the head of the event log as C(head.json), for their owner only. The log must have the heads
-        that past audits kept there, as those of O(expected_heads), until O(known_lost_heads) names them.
-      - The result then has no C(keys), and of C(findings) the first 100 that are not accepted, since Ansible is slow
-        with large results. Every run writes, so every run is a change. Check mode writes nothing.
+      - Absolute path of a directory on the controller in which the result (C(audit.json)), its statistics (C(history))
+        and the head of the event log (C(head.json)) are saved, readable only by their owner. Heads saved by past audits
+        are checked like O(expected_heads), unless they are listed in O(known_lost_heads).
+      - If set, the returned result omits C(keys) and includes only the first 100 unaccepted C(findings), because
+        Ansible handles large results slowly. Every run writes the files and reports a change. Nothing is written in
+        check mode.
     type: path
 extends_documentation_fragment:
   - keyops.lifecycle.options.expected_heads
@@ -152,7 +157,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 attributes:
   diff_mode:
-    description: RV(audit.responses) has freezes and alarms.
+    description: Does not return a diff. Freezes and alarms are listed in RV(audit.responses).
     support: none
 seealso:
   - module: keyops.lifecycle.private_key_info
@@ -162,7 +167,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Look at every host
+- name: Search every host for private keys
   keyops.lifecycle.private_key_info:
     search:
       paths: [/etc, /srv]
@@ -171,7 +176,7 @@ EXAMPLES = r"""
   ignore_unreachable: true
   failed_when: false # a host that fails is a finding, KL026
 
-- name: Judge the fleet
+- name: Audit the fleet
   keyops.lifecycle.fleet_audit:
     gathered_as: seen
     policy: nist-sp800-57
@@ -185,11 +190,11 @@ EXAMPLES = r"""
         expires: '2027-03-31'
     fail_at: high
   run_once: true
-  register: judged
+  register: audited
 
-- name: Name the worst
+- name: Show the critical findings
   ansible.builtin.debug:
-    msg: "{{ judged.audit.findings | selectattr('severity', 'eq', 'critical') | map(attribute='detail') }}"
+    msg: "{{ audited.audit.findings | selectattr('severity', 'eq', 'critical') | map(attribute='detail') }}"
   run_once: true
 """
 
@@ -199,17 +204,17 @@ reached:
   returned: success
   type: bool
 audit:
-  description: The outcome. With O(outcome_dir) it is all in C(audit.json), and the result has less.
+  description: The audit result. With O(outcome_dir), it is abridged, and the full result is in C(audit.json).
   returned: success
   type: dict
   contains:
     format:
-      description: Version of this form.
+      description: Name and version of the format.
       type: str
       returned: success
       sample: keyops-audit/1
     time:
-      description: When it was judged, UTC.
+      description: Time of the audit (UTC).
       type: str
       returned: success
       sample: '2026-01-01T00:00:00Z'
@@ -223,24 +228,24 @@ audit:
       returned: success
     summary:
       description: >-
-        Numbers: C(hosts), C(hosts_audited), C(places) of keys, distinct C(keys), C(certificates), C(findings) by
+        Counts: C(hosts), C(hosts_audited), C(places) of keys, distinct C(keys), C(certificates), C(findings) by
         severity and C(by_id) without accepted ones, C(accepted), C(encryption_keys), and how many of them are
         C(archived), which is V(null) without a vault.
       type: dict
       returned: success
     findings:
-      description: The findings, the worst first.
+      description: The findings, the most severe first.
       type: list
       elements: dict
       returned: success
       contains:
         id:
-          description: Stable ID of the kind. C(docs/reference/audit.md) lists them.
+          description: Stable ID of the finding type. C(docs/reference/audit.md) lists them.
           type: str
           returned: success
           sample: KL003
         slug:
-          description: The kind in words.
+          description: Short name of the finding type.
           type: str
           returned: success
           sample: readable-by-others
@@ -249,7 +254,7 @@ audit:
           type: str
           returned: success
         title:
-          description: The kind as a title.
+          description: Title of the finding type.
           type: str
           returned: success
         host:
@@ -265,35 +270,35 @@ audit:
           type: str
           returned: success
         detail:
-          description: What exactly is wrong.
+          description: Description of the problem.
           type: str
           returned: success
         remedy:
-          description: What to do.
+          description: How to fix the problem.
           type: str
           returned: success
         fingerprint:
-          description: Identifies the finding in every audit for as long as it is there.
+          description: Identifier that stays the same across audits for as long as the finding persists.
           type: str
           returned: success
         accepted:
-          description: C(reason) and C(expires) of the acceptance that counts, or V(null).
+          description: C(reason) and C(expires) of the acceptance that applies, or V(null).
           type: dict
           returned: success
     keys:
       description: >-
-        The inventory, one item per place of a private key, with C(host), C(place), C(key_id), C(algorithm), C(usage),
-        C(protection), C(archived), C(since) and others.
+        The inventory, one item per location of a private key, with C(host), C(place), C(key_id), C(algorithm),
+        C(usage), C(protection), C(archived), C(since) and others.
       type: list
       elements: dict
       returned: success
     hosts:
-      description: Each host's numbers, or its C(problem).
+      description: Each host's counts, or its C(problem).
       type: list
       elements: dict
       returned: success
     vault:
-      description: Numbers, and the C(head) of the event log to be kept for O(expected_heads). V(null) without a vault.
+      description: Counts, and the C(head) of the event log to save for O(expected_heads). V(null) without a vault.
       type: dict
       returned: success
     status:
@@ -301,19 +306,19 @@ audit:
       type: dict
       returned: success
     notes:
-      description: Checks that could not be made.
+      description: Checks that could not be performed.
       type: list
       elements: str
       returned: success
     unused_acceptances:
-      description: Items of O(accepted) that fit no finding.
+      description: Items of O(accepted) that match no finding.
       type: list
       elements: str
       returned: success
     repairs:
       description: >-
-        By inventory name, what M(keyops.lifecycle.private_key_permissions) can repair without harm, as its option
-        C(keys).
+        Maps each inventory name to the permissions that M(keyops.lifecycle.private_key_permissions) can safely repair,
+        in the format of its option C(keys).
       type: dict
       returned: success
     responses:

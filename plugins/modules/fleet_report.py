@@ -9,13 +9,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: fleet_report
-short_description: Report the last audit of a fleet as a page, and for machines
+short_description: Write the last audit as an HTML report, SARIF and Prometheus metrics
 version_added: 1.0.0
 description:
-  - Runs on the controller only. It reads the result that M(keyops.lifecycle.fleet_audit) kept in O(audit_dir), and
-    writes an HTML page, SARIF 2.1.0 and metrics for Prometheus. No row passes through a template, so it is fast for
-    large fleets, too.
-  - Each file appears whole or not at all. If a kept file is damaged, the error names it.
+  - Runs on the controller only. It reads the result that M(keyops.lifecycle.fleet_audit) saved in O(audit_dir), and
+    writes an HTML page, SARIF 2.1.0 and metrics for Prometheus. It does not use Ansible templating, so it is fast even
+    for large fleets.
+  - Each file is written atomically. If a saved audit file is damaged, the error names it.
 options:
   audit_dir:
     description: The O(keyops.lifecycle.fleet_audit#module:outcome_dir) of the audit, an absolute path.
@@ -23,8 +23,8 @@ options:
     required: true
   report_dir:
     description:
-      - Folder for C(report.html), C(audit.sarif) and, unless it is O(audit_dir), a copy of C(audit.json). Only their
-        owner can read the folder and these files. The default is O(audit_dir).
+      - Directory for C(report.html), C(audit.sarif) and, unless it is O(audit_dir), a copy of C(audit.json). Only their
+        owner can read the directory and these files. The default is O(audit_dir).
     type: path
   title:
     description: Title of the page.
@@ -32,14 +32,14 @@ options:
     default: Private keys of the fleet
   metrics_file:
     description:
-      - File for the metrics, with the mode 0644. Its folder must exist. The default is C(keyops_audit.prom) in
+      - File for the metrics, with the mode 0644. Its directory must exist. The default is C(keyops_audit.prom) in
         O(report_dir).
     type: path
 extends_documentation_fragment:
   - keyops.lifecycle.attributes
 attributes:
   diff_mode:
-    description: The files are large, so no difference is returned.
+    description: The files are large, so no diff is returned.
     support: none
 seealso:
   - module: keyops.lifecycle.fleet_audit
@@ -58,7 +58,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 files:
-  description: Paths of the report's files. Empty in check mode where no audit was kept yet.
+  description: Paths of the report's files. Empty in check mode if no audit has been saved yet.
   returned: success
   type: list
   elements: str

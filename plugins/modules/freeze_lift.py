@@ -9,15 +9,16 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: freeze_lift
-short_description: Lift the freezes of an archived key, as one of its recovery agents
+short_description: Approve unfreezing an archived key, as one of its recovery agents
 version_added: 1.0.0
 description:
   - The archive of a key is frozen when there is evidence that the key signs. If that evidence is wrong, or the key's
-    owner needs the old messages anyway, a quorum of the key's recovery agents lifts the freeze.
-  - Each agent runs this on its own machine, with C(connection=local); other connections are rejected. The agent's
-    signing key never leaves the machine. Nothing is opened or released; a recovery still needs its approvals.
-  - This lifts all freezes of the key that O(freeze_id) covers. New evidence freezes the key again. A lift counts for
-    the revisions of the key's record that name a quorum of those who signed.
+    owner needs the old messages anyway, a quorum of the key's recovery agents can unfreeze it.
+  - Each agent runs this module on their own machine, with C(connection=local); other connections are rejected. The
+    agent's signing key never leaves the machine. Nothing is decrypted or released, and a recovery still requires its
+    own approvals.
+  - The approval applies to all freezes of the key that O(freeze_id) covers. New evidence freezes the key again. A
+    revision of the key's record is unfrozen once a quorum of the agents in that revision has signed.
 options:
   key_id:
     description: The key's ID.
@@ -30,12 +31,11 @@ options:
     type: str
     required: true
   reason:
-    description: >-
-      Why the freezes are to be lifted, 1 to 500 characters. It is signed, and the event log has it.
+    description: The reason for unfreezing, 1 to 500 characters. It is signed and recorded in the event log.
     type: str
     required: true
   agent:
-    description: Name of the agent in its recovery groups.
+    description: The agent's name in the recovery groups.
     type: str
     required: true
 extends_documentation_fragment:
@@ -52,7 +52,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Lift the freezes of a key
+- name: Unfreeze a key
   hosts: localhost
   connection: local
   gather_facts: false
@@ -63,7 +63,7 @@ EXAMPLES = r"""
     - name: passphrase
       prompt: Passphrase of your signing key
   tasks:
-    - name: Sign
+    - name: Sign the unfreeze approval
       keyops.lifecycle.freeze_lift:
         vault:
           path: /srv/keyops/vault.db
@@ -95,17 +95,17 @@ results:
       type: str
       returned: success
     changed:
-      description: Whether a lift was written, or would be.
+      description: Whether an unfreeze approval was stored, or would be in check mode.
       type: bool
       returned: success
     freezes:
-      description: What is lifted.
+      description: The freezes that the approval covers.
       type: list
       elements: dict
       returned: success
       contains:
         number:
-          description: Its number.
+          description: Number of the freeze.
           type: int
           returned: success
         reason:
@@ -113,26 +113,26 @@ results:
           type: str
           returned: success
         evidence:
-          description: What showed that the key signs.
+          description: The evidence that the key signs.
           type: list
           elements: str
           returned: success
         created:
-          description: When, UTC.
+          description: Creation time (UTC).
           type: str
           returned: success
     key_owners:
-      description: Whose key it is, as its records say.
+      description: The key's owners, according to its records.
       type: list
       elements: str
       returned: success
     usages:
-      description: What the key is for, as its records say.
+      description: The key's usages, according to its records.
       type: list
       elements: str
       returned: success
     places:
-      description: Where the key was archived from, as its records say.
+      description: The locations that the key was archived from, according to its records.
       type: list
       elements: dict
       returned: success
@@ -146,12 +146,12 @@ results:
           type: str
           returned: success
     lifted_for:
-      description: Numbers of the revisions of the key's record for which a quorum has lifted the freezes by now.
+      description: Numbers of the record revisions that a quorum has unfrozen so far.
       type: list
       elements: int
       returned: success
     signed_by:
-      description: Who has signed by now, for each revision and recovery group.
+      description: Who has signed so far, for each revision and recovery group.
       type: list
       elements: dict
       returned: success
@@ -165,7 +165,7 @@ results:
           type: str
           returned: success
         threshold:
-          description: How many of its agents it takes.
+          description: Number of agents who must sign.
           type: int
           returned: success
         agents:

@@ -9,25 +9,26 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: handover_completion
-short_description: Put successors into the places of a leaving agent
+short_description: Complete the handover of a departing agent's shares to their successors
 version_added: 1.0.0
 description:
-  - Agents may create no records and no shares in the vault. When a leaving agent has handed its shares over and the
-    successor has taken them, this module makes them part of the archive. Each key gets a new revision of its record,
-    with the successor in the place of the leaving agent; sealed key, group and all other shares stay as they are.
-  - With O(group), it does the same for a recovery group that has got new shares, when all its new agents have them, and
-    one has proven them. Keys of which this is not so keep their old agents.
-  - With a vault server it takes the credential of the duty C(migrator), which may read what agents have signed, and
-    create records and shares.
-  - This takes nothing back. Whoever has the leaving agent's old shares and a copy of the vault opens, with the other
-    agents, what the agent could open before. M(keyops.lifecycle.key_rotation) protects new data.
-  - If keys are left undone, the others are stored, and the task fails with C(HandoverIncomplete) and RV(results).
+  - Adds handed-over shares to the archive, because agents cannot create records or shares in the vault. Run it after
+    the departing agent has handed over their shares and the successor has accepted them. Each key gets a new record
+    revision in which the successor replaces the departing agent. The sealed key, the group and all other shares are
+    unchanged.
+  - With O(group), it completes the resharing of a recovery group, once all new agents have their shares and one agent
+    has verified them. Keys that do not meet these conditions keep their old agents.
+  - A vault server requires the duty C(migrator), which can read what agents have signed and create records and shares.
+  - A handover does not revoke the old shares. Together with a copy of the vault, they still count towards a quorum for
+    the same keys as before. Use M(keyops.lifecycle.key_rotation) to protect new data.
+  - If some keys cannot be completed, the others are still stored, and the task fails with C(HandoverIncomplete) and
+    returns RV(results).
 options:
   agent:
-    description: Name or agent ID of the leaving agent in the records. Either this or O(group) is needed.
+    description: Name or agent ID of the departing agent in the records. Either this or O(group) is needed.
     type: str
   group:
-    description: Name of the recovery group that has got new shares. O(recovery_groups) has it as it is to be.
+    description: Name of the recovery group that was reshared. O(recovery_groups) must contain its new configuration.
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups
@@ -41,7 +42,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Put berta into the place of anna
+- name: Complete the handover from anna to berta
   keyops.lifecycle.handover_completion:
     vault:
       path: /srv/keyops/vault.db
@@ -51,7 +52,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: One item for each revision that names the leaving agent, or the old group.
+  description: One item for each revision that names the departing agent, or the old group.
   returned: success
   type: list
   elements: dict
@@ -65,15 +66,15 @@ results:
       type: int
       returned: success
     changed:
-      description: Whether the successor took its place, or would.
+      description: Whether the successor was added to the record, or would be in check mode.
       type: bool
       returned: success
     key_owner:
-      description: Whose key it is, as the record says.
+      description: The key owner, according to the record.
       type: str
       returned: success
     usage:
-      description: What the key is for.
+      description: The key's usage.
       type: str
       returned: success
     host:
@@ -85,11 +86,14 @@ results:
       type: str
       returned: success
     state:
-      description: V(completed); or V(missing) when no successor has taken a share of it, or new shares are not proven.
+      description: >-
+        V(completed), or V(missing) if no successor has accepted a share of the key or the new shares have not been
+        verified.
       type: str
       returned: success
 group_id:
-  description: The ID of the group as O(recovery_groups) has it. The old agents compare it before they release anything.
+  description: >-
+    The ID of the group as configured in O(recovery_groups). The old agents compare it before they release anything.
   returned: when O(group) is given
   type: str
 summary:

@@ -9,31 +9,34 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: host_retirement
-short_description: Confirm that a host can go, and note that it has
+short_description: Check that a host can be retired, and record its retirement
 version_added: 1.0.0
 description:
-  - Fails unless today's agents can recover every decryption key of the host. Returns the keys to remove and the
-    certificates to revoke, which the playbook C(retire_host) does.
-  - On a vault server it needs the duty C(migrator).
+  - Fails unless the current agents can recover every decryption key of the host. Returns the keys to remove and the
+    certificates to revoke. The playbook C(retire_host) removes and revokes them.
+  - A vault server requires the duty C(migrator).
 options:
   host:
     description: Inventory name of the host. With O(found) and O(finish), the task must run on it.
     type: str
     required: true
   found:
-    description: The result of M(keyops.lifecycle.private_key_info) with a search. Without it, the host is gone.
+    description: >-
+      The result of M(keyops.lifecycle.private_key_info) with a search. If omitted, the host is assumed to no longer
+      exist.
     type: dict
   expendable:
-    description: Paths of keys that may go although they are not archived.
+    description: Paths of keys that may be removed although they are not archived.
     type: list
     elements: str
     default: []
   finish:
-    description: The keys are removed. Remove the host's state, and note the retirement.
+    description: >-
+      Whether to remove the host's state and record the retirement. Set this after the keys have been removed.
     type: bool
     default: false
   rebuilt:
-    description: Put the name of a retired host into service again.
+    description: Whether to return a retired host name to service.
     type: bool
     default: false
 extends_documentation_fragment:
@@ -50,7 +53,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Note that a scrapped host is retired
+- name: Record the retirement of a scrapped host
   keyops.lifecycle.host_retirement:
     vault:
       path: /srv/keyops/vault.db
@@ -61,22 +64,22 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: The keys to remove, as the filter P(keyops.lifecycle.retired_keys#filter) takes them.
+  description: The keys to remove, as input for the filter P(keyops.lifecycle.retired_keys#filter).
   returned: success
   type: list
   elements: dict
 to_revoke:
-  description: The certificates to offer to their issuers, in PEM.
+  description: The certificates to submit to their issuers for revocation, in PEM format.
   returned: success
   type: list
   elements: str
 left:
-  description: What somebody must still do.
+  description: The remaining manual steps.
   returned: success
   type: list
   elements: str
 lines:
-  description: The report.
+  description: The lines of the report.
   returned: success
   type: list
   elements: str

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: hsm_certificate
-short_description: Put certificates beside their keys on PKCS#11 tokens
+short_description: Store certificates with their keys on PKCS#11 tokens
 version_added: 1.0.0
 description:
   - Writes the certificate of a key onto the token that the key is on, with the key's ID and label. Programs that use
     smart cards look for it there.
-  - A certificate of another key is an error. A certificate that the key had there before is removed. So is that of a
-    key which had the same label and is gone, as after a rotation.
+  - The task fails if the certificate does not match the key. The key's previous certificate is removed from the token,
+    as is that of a deleted key with the same label, for example after a rotation.
 options:
   keys:
     description: The keys and their certificates.
@@ -28,10 +28,11 @@ options:
         type: str
         required: true
       pin:
-        description: User PIN of the token. A C(pin-source=file:) in the URI does the same.
+        description: User PIN of the token. Alternatively, use C(pin-source=file:) in the URI.
         type: str
       certificate:
-        description: Absolute path of a file with the key's certificate, in PEM. What follows the first one is left out.
+        description: >-
+          Absolute path of a file with the key's certificate, in PEM. Only the first certificate in the file is used.
         type: path
         required: true
 extends_documentation_fragment:
@@ -47,7 +48,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Put the certificate beside the key that the card has made
+- name: Store the certificate on the smart card that holds its key
   keyops.lifecycle.hsm_certificate:
     keys:
       - key: pkcs11:token=anna;object=sign?module-path=/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so
@@ -57,7 +58,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 results:
-  description: One row per item, in its order. All of it is public.
+  description: One item per item of O(keys), in the same order. It contains only public information.
   returned: success
   type: list
   elements: dict
@@ -75,7 +76,8 @@ results:
       type: bool
       returned: always
     token:
-      description: Label of the token. None in check mode when there is none yet; so are the next four.
+      description: >-
+        Label of the token. This and the next four values are V(null) in check mode if the token does not exist yet.
       type: str
       returned: always
     serial:
@@ -111,7 +113,7 @@ results:
       type: str
       returned: always
     not_after:
-      description: When the certificate ends (UTC).
+      description: When the certificate expires (UTC).
       type: str
       returned: always
 error_class:

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: hsm_info
-short_description: Report PKCS#11 tokens, what is on them, and what they really enforce
+short_description: Report PKCS#11 tokens, their objects, and the key attributes that they enforce
 version_added: 1.0.0
 description:
   - Reports the tokens of PKCS#11 libraries, with their mechanisms and objects, but never a sensitive value.
   - With O(tokens[].probe) it tests whether a token enforces the attributes of its keys. A signing key must not decrypt,
     its usage must not change, not even in a copy, and a key that must not leave the token must stay there. The test
     uses session objects and leaves nothing on the token.
-  - Environment variables that a library needs are set with C(environment) at the task, such as E(SOFTHSM2_CONF).
-    For NSS's softokn, E(NSS_LIB_PARAMS) says where its database is.
+  - Set environment variables that the library needs, such as E(SOFTHSM2_CONF), with the task keyword C(environment).
+    For the NSS softokn, E(NSS_LIB_PARAMS) specifies the location of the database.
 options:
   tokens:
     description: The tokens to report.
@@ -29,19 +29,20 @@ options:
         description:
           - A PKCS#11 URI (RFC 7512) with C(module-path), such as
             V(pkcs11:token=ops?module-path=/usr/lib/softhsm/libsofthsm2.so).
-          - Without C(token), C(serial), C(manufacturer) and C(model) it means all tokens of the library.
+          - Without C(token), C(serial), C(manufacturer) and C(model) it matches all tokens of the library.
           - C(pin-source=file:/path) names a file on the host with the user PIN. A C(pin-value) is rejected.
         type: str
         required: true
       pin:
         description:
-          - The user PIN. Without it, private objects are not seen.
+          - The user PIN. Without it, private objects are not visible.
           - The PIN is tried once, and not at all if a wrong one could lock the token.
           - Before the login, the module waits for other runs with the same library and O(state_dir), so that they do
-            not use up the tries together.
+            not exhaust the PIN retry counter between them.
         type: str
       probe:
-        description: Whether to find out what the token enforces. It makes RSA keys in the token, which takes seconds.
+        description: >-
+          Whether to test what the token enforces. The test generates RSA keys on the token, which takes a few seconds.
         type: bool
         default: false
 extends_documentation_fragment:
@@ -58,13 +59,13 @@ author:
 """
 
 EXAMPLES = r"""
-- name: See what tokens a library has
+- name: List the tokens of a library
   keyops.lifecycle.hsm_info:
     tokens:
       - uri: pkcs11:?module-path=/usr/lib/softhsm/libsofthsm2.so
   register: seen
 
-- name: Find out what a token enforces before keys are made in it
+- name: Test what a token enforces before generating keys on it
   keyops.lifecycle.hsm_info:
     tokens:
       - uri: pkcs11:token=ops?module-path=/usr/lib/softhsm/libsofthsm2.so&pin-source=file:/etc/keyops/pin
@@ -95,7 +96,7 @@ results:
       returned: always
       contains:
         slot_id:
-          description: The slot that the token is in. It may change when tokens come and go.
+          description: ID of the token's slot. It may change when tokens are added or removed.
           type: int
           returned: always
         slot_description:
@@ -108,7 +109,7 @@ results:
           returned: always
           sample: ops
         manufacturer:
-          description: Who made the token.
+          description: The token's manufacturer.
           type: str
           returned: always
         model:
@@ -132,13 +133,13 @@ results:
           type: str
           returned: always
         flags:
-          description: The token's flags, as PKCS#11 calls them without their prefix.
+          description: The token's PKCS#11 flags, without the C(CKF_) prefix.
           type: list
           elements: str
           returned: always
           sample: [LOGIN_REQUIRED, TOKEN_INITIALIZED, USER_PIN_INITIALIZED]
         mechanisms:
-          description: What the token can do, as PKCS#11 calls it without its prefix.
+          description: The supported PKCS#11 mechanisms, without the C(CKM_) prefix.
           type: list
           elements: str
           returned: always
@@ -161,7 +162,7 @@ results:
               type: str
               returned: always
             key_type:
-              description: The key's type, as PKCS#11 calls it. Null for other objects.
+              description: The PKCS#11 key type. V(null) for objects that are not keys.
               type: str
               returned: always
             key_id:
@@ -171,7 +172,7 @@ results:
               type: str
               returned: always
             attributes:
-              description: What the key may be used for and what guards it, by the attribute's name in lower case.
+              description: The key's usage and protection attributes, by lower-case attribute name.
               type: dict
               returned: always
               sample: {sign: true, decrypt: false, extractable: false, modifiable: false}

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: hsm_token
-short_description: Make PKCS#11 tokens and set their PINs
+short_description: Initialise PKCS#11 tokens and set their PINs
 version_added: 1.0.0
 description:
   - Initialises tokens of a PKCS#11 library, sets their user PIN, and changes PINs.
   - An existing token is never initialised again, unless O(tokens[].reinitialize) asks for it. A token with objects is
     wiped only if O(tokens[].destroy_objects) also names its serial number.
   - No PIN is tried more than once, and none at all if a wrong one could lock the token.
-  - Environment variables that a library needs are set with C(environment) at the task, such as E(SOFTHSM2_CONF).
+  - Set environment variables that the library needs, such as E(SOFTHSM2_CONF), with the task keyword C(environment).
 options:
   tokens:
     description: The tokens.
@@ -29,7 +29,7 @@ options:
           - A PKCS#11 URI (RFC 7512) with C(token) and C(module-path), such as
             V(pkcs11:token=ops?module-path=/usr/lib/softhsm/libsofthsm2.so).
           - C(token) is the label that a new token gets.
-          - If several tokens are new, C(serial) names the one to initialise.
+          - If several tokens are uninitialised, C(serial) names the one to initialise.
           - C(pin-source=file:/path) names a file on the host with the user PIN. A C(pin-value) is rejected.
         type: str
         required: true
@@ -42,14 +42,14 @@ options:
             user PIN.
         type: str
       old_pin:
-        description: The user PIN that the token may still have, tried when the token does not take O(tokens[].pin).
+        description: The previous user PIN. It is tried if the token rejects O(tokens[].pin).
         type: str
       old_so_pin:
         description:
-          - The security officer's PIN that the token may still have. Without this option, the security officer's PIN of
-            an existing token is not checked.
+          - The previous security officer (SO) PIN. Without this option, the security officer's PIN of an existing token
+            is not checked.
           - Some new tokens come with such a PIN, for example openCryptoki's with V(87654321). It is changed to
-            O(tokens[].so_pin) when the token is made.
+            O(tokens[].so_pin) when the token is initialised.
         type: str
       reinitialize:
         description:
@@ -58,7 +58,8 @@ options:
         type: bool
         default: false
       destroy_objects:
-        description: The serial number of the token whose objects may be lost for good with O(tokens[].reinitialize).
+        description: >-
+          The serial number of the token whose objects may be permanently destroyed by O(tokens[].reinitialize).
         type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
@@ -71,7 +72,7 @@ attributes:
     description: Can run in C(check_mode) and predict what would change.
     support: partial
     details:
-      - It does not predict changes of PINs, because trying a wrong PIN uses up a try.
+      - It does not predict changes of PINs, because a wrong PIN counts against the retry limit.
   idempotent:
     description: A second run with the same options changes nothing.
     support: partial
@@ -84,7 +85,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Make a token
+- name: Initialise a token
   keyops.lifecycle.hsm_token:
     tokens:
       - uri: pkcs11:token=ops?module-path=/usr/lib/softhsm/libsofthsm2.so
@@ -98,7 +99,7 @@ EXAMPLES = r"""
         pin: "{{ ops_token_pin }}"
         old_pin: "{{ ops_token_pin_of_last_year }}"
 
-- name: Wipe a token that nobody needs any more
+- name: Wipe a token that is no longer needed
   keyops.lifecycle.hsm_token:
     tokens:
       - uri: pkcs11:token=test?module-path=/usr/lib/softhsm/libsofthsm2.so
@@ -128,7 +129,7 @@ results:
       type: bool
       returned: always
     slot_id:
-      description: The slot that the token is in. It may change when tokens come and go.
+      description: ID of the token's slot. It may change when tokens are added or removed.
       type: int
       returned: always
     slot_description:
@@ -141,7 +142,7 @@ results:
       returned: always
       sample: ops
     manufacturer:
-      description: Who made the token.
+      description: The token's manufacturer.
       type: str
       returned: always
     model:
@@ -165,7 +166,7 @@ results:
       type: str
       returned: always
     flags:
-      description: The token's flags, as PKCS#11 calls them without their prefix.
+      description: The token's PKCS#11 flags, without the C(CKF_) prefix.
       type: list
       elements: str
       returned: always

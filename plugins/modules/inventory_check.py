@@ -12,19 +12,18 @@ module: inventory_check
 short_description: Find mistakes in the variables of a play's hosts
 version_added: 1.0.0
 description:
-  - Warns about variables with the prefix C(keyops_) that the collection does not know, with the nearest name that it
-    knows. Also warns about encryption keys in C(keyops_keys) that nobody archives although C(archive) is not false.
-  - Runs on the controller only, and shows no value. Run it once for all hosts (C(run_once)).
-  - The roles and playbooks of the collection end with it. Where C(keyops_strict) is true they begin with it, and a
-    mistake is an error before anything changes. In a role that another role of the collection includes, it does
-    nothing.
+  - Warns about unknown variables with the prefix C(keyops_), and suggests the closest known name. Also warns about
+    encryption keys in C(keyops_keys) that will not be archived although C(archive) is not false.
+  - Runs on the controller only, and never shows the values of variables. Run it once for all hosts (C(run_once)).
+  - The collection's roles and playbooks run this check last. If C(keyops_strict) is true, they run it first and fail on
+    a mistake before anything changes. The check is skipped in a role that another role of the collection includes.
 options:
   strict:
     description: Whether a mistake is an error, with the class C(InventoryMistake), instead of a warning.
     type: bool
     default: false
   hosts:
-    description: Names of the hosts. Without any, those of the play.
+    description: Names of the hosts to check. The default is all hosts of the play.
     type: list
     elements: str
     default: []
@@ -36,7 +35,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Refuse mistakes in the inventory
+- name: Fail on mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: true
   run_once: true
@@ -59,7 +58,7 @@ results:
       returned: success
       sample: keyops_recovery_group
     nearest:
-      description: The variable that was probably meant, or an empty text.
+      description: The variable that was probably meant, or an empty string.
       type: str
       returned: success
       sample: keyops_recovery_groups

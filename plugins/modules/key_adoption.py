@@ -14,10 +14,10 @@ version_added: 1.0.0
 description:
   - Runs on the controller only, once per host, so do not delegate it. It writes the proposals of
     M(keyops.lifecycle.private_key_info) to C(HOST.yml), in the form of a C(host_vars) file.
-  - Keys with obstacles are commented out. Text from the host is never evaluated as a template.
+  - Keys that cannot be adopted are commented out. Text from the host is never evaluated as a template.
   - An edited file is never replaced. If the proposal has changed since it was written, the new one goes to
     C(HOST.yml.new), with a warning.
-  - If the search ended early, the task fails and writes nothing.
+  - If the search was incomplete, the task fails and writes nothing.
 options:
   found:
     description:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_archive
-short_description: Archive nonsigning keys so that only a quorum of recovery agents can open them
+short_description: Archive nonsigning keys so that only a quorum of recovery agents can recover them
 version_added: 1.0.0
 description:
   - Seals each key on its own host and stores the sealed key, one share per recovery agent and a record of public facts
@@ -20,7 +20,7 @@ description:
     O(recovery_groups[].agents[].wrapping_certificate).
   - A key is archived once. A second run stores nothing, unless its recovery groups, its owner or its certificates
     have changed. Then a new revision is added.
-  - The host keeps a receipt. M(keyops.lifecycle.csr) and M(keyops.lifecycle.private_key) ask for it before a key is
+  - The host keeps a receipt. M(keyops.lifecycle.csr) and M(keyops.lifecycle.private_key) require it before a key is
     certified, replaced or removed.
 extends_documentation_fragment:
   - keyops.lifecycle.key_archive
@@ -48,7 +48,7 @@ EXAMPLES = r"""
         pin: "{{ ops_pin }}"
     recovery_groups: "{{ keyops_recovery_groups }}" # each agent with its wrapping_certificate
 
-- name: Move PKCS#12 files that were kept by hand into the vault
+- name: Move PKCS#12 files that were archived manually into the vault
   keyops.lifecycle.key_archive:
     vault:
       path: /srv/keyops/vault.db
@@ -149,8 +149,8 @@ results:
           returned: when it is refused
 warnings:
   description: >-
-    Evidence on the host that could not be read, one sentence for each file or folder. The event in the vault's log has
-    the first one and their number.
+    Evidence on the host that could not be read, one sentence for each file or directory. The event log records the
+    first warning and the total number.
   returned: always
   type: list
   elements: str

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_archive_info
-short_description: Look up what the vault knows about archived keys
+short_description: Look up archived keys in the vault
 version_added: 1.0.0
 description:
-  - Runs on the controller only. Returns the public facts about archived keys and what is wrong with their
-    records. It returns no ciphertext.
-  - A key is archived when the vault has a sound record of it. Only a host's own receipt says which revision is that
-    host's archive.
+  - Runs on the controller only. Returns the public facts about archived keys and any problems with their records. It
+    returns no ciphertext.
+  - A key is archived if the vault has a valid record of it. Only a host's receipt shows which revision belongs to that
+    host.
 options:
   keys:
     description:
@@ -30,8 +30,8 @@ options:
         required: true
   request_id:
     description:
-      - Look up the keys that this recovery request asks for. The request must have this ID, which commits to all that
-        it says, and be signed by its requester.
+      - Look up the keys in this recovery request. The request must be signed by its requester and match this ID, which
+        commits to its entire content.
       - Mutually exclusive with O(keys).
     type: str
   key_owner:
@@ -42,8 +42,8 @@ options:
     type: int
   after:
     description: >-
-      Without O(keys), only keys whose key ID sorts after this one. Give the last key ID of the results before to
-      go on with them.
+      If O(keys) is omitted, return only keys whose ID sorts after this one. To get the next page, pass the last key ID
+      of the previous results.
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.vault
@@ -68,7 +68,7 @@ EXAMPLES = r"""
   ansible.builtin.debug:
     msg: "{{ archive.results | rejectattr('frozen') | map(attribute='key_id') }}"
 
-- name: See whether one key is archived
+- name: Check whether a key is archived
   keyops.lifecycle.key_archive_info:
     vault:
       path: /srv/keyops/vault.db
@@ -88,7 +88,7 @@ results:
       type: str
       returned: success
     archived:
-      description: Whether the vault has a sound record of the key.
+      description: Whether the vault has a valid record of the key.
       type: bool
       returned: success
     number:
@@ -102,7 +102,7 @@ results:
       type: str
       returned: success
     usage:
-      description: What the key is for.
+      description: The key's usage.
       type: str
       returned: success
       sample: key_transport
@@ -120,21 +120,21 @@ results:
       type: str
       returned: success
     created:
-      description: When the revision was made, UTC.
+      description: When the revision was created, UTC.
       type: str
       returned: success
       sample: "2026-01-31T12:00:00Z"
     sealed_key:
-      description: SHA-256 digest of the sealed key. The host's receipt names the same.
+      description: SHA-256 digest of the sealed key. The host's receipt contains the same digest.
       type: str
       returned: success
     wrapping:
-      description: How the token wrapped it that it was archived from. Empty for a key from a file.
+      description: The mechanism with which the token wrapped the key. Empty for a key from a file.
       type: str
       returned: success
       sample: aes-kwp
     groups:
-      description: The recovery groups that can open it.
+      description: The recovery groups that can recover the key.
       type: list
       elements: dict
       returned: success
@@ -144,7 +144,7 @@ results:
           type: str
           returned: success
         threshold:
-          description: How many agents must agree.
+          description: Number of agents who must approve.
           type: int
           returned: success
         agents:
@@ -164,20 +164,20 @@ results:
               type: str
               returned: success
     revisions:
-      description: The facts of every sound revision, the latest one last.
+      description: The facts of every valid revision, the latest one last.
       type: list
       elements: dict
       returned: success
     certificates:
       description:
-        - Every certificate (PEM) that a sound revision has, newest first. Its public key is this key's. Nothing else
-          about it is vouched for.
+        - All certificates (PEM) in the valid revisions, newest first. Each matches this key, but is not otherwise
+          validated.
       type: list
       elements: str
       returned: success
     frozen:
       description: >-
-        Whether the key is frozen, because the vault holds evidence that it signed, and nothing of that was lifted.
+        Whether the key is frozen, because the vault holds evidence that it signed, and it has not been unfrozen.
       type: bool
       returned: success
     freeze_reason:
@@ -186,35 +186,34 @@ results:
       returned: success
     freeze_id:
       description: >-
-        The ID of all its present freezes, unless they are lifted for every revision. Give it to the agents who lift
-        them (M(keyops.lifecycle.freeze_lift)).
+        The ID that covers all current freezes of the key, unless every revision is unfrozen. Agents need it for
+        M(keyops.lifecycle.freeze_lift).
       type: str
       returned: success
     lifted_for:
-      description: Numbers of the revisions for which the freezes are lifted, where others stay frozen.
+      description: Numbers of the revisions that are unfrozen, if others remain frozen.
       type: list
       elements: int
       returned: success
     registered_as_signing:
       description: >-
-        Whether the key is in the signing register. An archived key in it is an alarm. It is V(null) where the vault's
-        policy does not let this credential look there, as a restorer's.
+        Whether the key is in the signing register, which is an alarm condition for an archived key. V(null) if the
+        credential is not allowed to read the register, as with the duty C(restorer).
       type: bool
       returned: success
     requested_place:
-      description: >-
-        With O(request_id), the place in the request that the key goes to; V(null) if it names none.
+      description: With O(request_id), the key's destination in the recovery request, or V(null) if there is none.
       type: str
       returned: success
     problems:
       description: >-
-        Objects of the vault that claim to be records, freezes or lifts of freezes of this key and are not, and records
-        with agents whose certificates cannot be read, each with C(path) and C(text).
+        Invalid records, freezes and unfreeze approvals of this key, and records with unreadable agent certificates.
+        Each item has C(path) and C(text).
       type: list
       elements: dict
       returned: success
 complete:
-  description: Whether O(limit) left nothing out.
+  description: Whether all matching keys were returned. V(false) if O(limit) truncated the results.
   returned: success
   type: bool
 error_class:

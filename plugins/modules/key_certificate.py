@@ -9,25 +9,26 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_certificate
-short_description: Put certificates beside their keys once they are checked
+short_description: Validate and install certificates for private keys
 version_added: 1.0.0
 description:
-  - An existing certificate is kept if it is valid and for the key of the request. One that this module installed is
-    replaced when the request has changed since. One that another tool installed is only reported if it differs.
+  - An existing certificate is kept if it is valid and matches the CSR's public key. If this module installed it, it is
+    replaced when the CSR changes. If another tool installed it, differences are only reported.
   - A replaced certificate is kept in C(certificates/) of the state directory.
-  - A new certificate is compared with the request first. It must be for the same key, valid now, and signed by its
-    issuer, if the issuer's certificate is known. Its key usage and extended key usage must allow no more than the key's
-    usage. So an archived key never gets a certificate that signs. It must have every requested extended key usage.
-    A warning reports whatever else the issuer changed.
-  - A refused certificate changes nothing; the others are put beside their keys. It is kept in C(refused/) of the state
-    directory. Until the CSR or O(keys[].issuer_id) changes, or another certificate is given, the task then fails for
-    that key, also in check mode, instead of reporting a missing certificate.
-  - In check mode it reports which certificates are missing, with the requests to sign.
-  - M(keyops.lifecycle.csr) makes sure that a request belongs to its key.
-  - The role P(keyops.lifecycle.certify#role) has the missing certificates issued and uses this module.
+  - A new certificate is validated against the CSR before it is installed. It must have the same public key, be
+    currently valid and, if the issuer's certificate is known, have a valid signature. Its key usage and extended key
+    usage must not exceed the key's usage, so an archived key never gets a signing certificate. It must include every
+    requested extended key usage. Any other change by the issuer causes a warning.
+  - A refused certificate is not installed, but is saved in C(refused/) in the state directory. The other certificates
+    are still installed. Until the CSR or O(keys[].issuer_id) changes, or another certificate is given, the task then
+    fails for that key, also in check mode, instead of reporting a missing certificate.
+  - In check mode it reports which certificates are missing, with the CSRs to sign.
+  - M(keyops.lifecycle.csr) ensures that a CSR matches its key.
+  - The role P(keyops.lifecycle.certify#role) obtains missing certificates from the issuer and installs them with this
+    module.
 options:
   presume_requests:
-    description: In check mode, presume that a request which differs from its item would have been rewritten.
+    description: In check mode, assume that a CSR that does not match its item would have been regenerated.
     type: bool
     default: false
 extends_documentation_fragment:
@@ -46,7 +47,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: See whether the certificate is missing
+- name: Check whether the certificate is missing
   keyops.lifecycle.key_certificate:
     keys:
       - path: /etc/keyops/web.csr
@@ -54,7 +55,7 @@ EXAMPLES = r"""
   check_mode: true
   register: missing
 
-- name: Have it signed
+- name: Issue the certificate
   keyops.lifecycle.signed_certificates:
     key: /srv/ca/ca.key
     certificate: /srv/ca/ca.pem
@@ -63,7 +64,7 @@ EXAMPLES = r"""
   register: signed
   when: missing is changed
 
-- name: Put it beside its key
+- name: Install the certificate
   keyops.lifecycle.key_certificate:
     keys:
       - path: /etc/keyops/web.csr
@@ -85,7 +86,7 @@ results:
       type: str
       returned: always
     path:
-      description: Path of the request.
+      description: Path of the CSR.
       type: str
       returned: always
     certificate:
@@ -93,11 +94,11 @@ results:
       type: str
       returned: always
     changed:
-      description: Whether a certificate was put there, or is missing in check mode.
+      description: Whether a certificate was installed, or is missing in check mode.
       type: bool
       returned: always
     problem:
-      description: Why the one that was there could not stay, or that there was none. V(null) for one that is kept.
+      description: Why a new certificate was needed. V(null) if the existing certificate is kept.
       type: str
       returned: always
     replaced:
@@ -105,7 +106,7 @@ results:
       type: str
       returned: always
     key_id:
-      description: Key ID of the request's key. V(null) in check mode when there is no request yet.
+      description: Key ID of the CSR's public key. V(null) in check mode if the CSR does not exist yet.
       type: str
       returned: always
     usage:
@@ -113,7 +114,8 @@ results:
       type: str
       returned: always
     request:
-      description: The request in PEM. V(null) if it has a challenge password, and in check mode if there is none yet.
+      description: >-
+        The CSR in PEM format. V(null) if it has a challenge password, and in check mode if there is none yet.
       type: str
       returned: always
     subject:
@@ -129,27 +131,28 @@ results:
       type: str
       returned: always
     not_before:
-      description: When it begins (UTC).
+      description: Start of the validity period (UTC).
       type: str
       returned: always
     not_after:
-      description: When it ends (UTC).
+      description: End of the validity period (UTC).
       type: str
       returned: always
     key_usage:
-      description: The bits of the key usage by their names in RFC 5280.
+      description: The key usage bits, named as in RFC 5280.
       type: list
       elements: str
       returned: always
     extended_key_usage:
-      description: The purposes, by name where it is known, otherwise as OID.
+      description: The extended key usages, by name if known, otherwise as OIDs.
       type: list
       elements: str
       returned: always
 waiting:
   description:
-    - The items of RV(results) whose O(keys[].issuer) needs tasks of its own.
-    - Each also has C(batch), which is the same on all hosts whose CSRs one call of a CA can sign, and otherwise empty.
+    - The items of RV(results) whose O(keys[].issuer) requires additional tasks.
+    - Each item also has C(batch). It has the same value on all hosts whose CSRs can be signed in one call to the CA,
+      and is otherwise empty.
   returned: when there are any
   type: list
   elements: dict

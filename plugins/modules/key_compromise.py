@@ -9,16 +9,16 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_compromise
-short_description: Ban stolen keys, and report what is left to do
+short_description: Ban compromised keys and report the remaining steps
 version_added: 1.0.0
 description:
   - A banned key is never provisioned, certified, adopted or delivered again. An archived one stays recoverable. A ban
     cannot be undone.
   - The playbook C(compromise) calls this module, replaces the keys, and revokes their certificates.
-  - On a vault server it needs the duty C(migrator).
+  - A vault server requires the duty C(migrator).
 options:
   key_ids:
-    description: The stolen keys. An ID that neither the vault nor a search knows is not banned.
+    description: IDs of the compromised keys. An ID that is found neither in the vault nor by a search is not banned.
     type: list
     elements: str
     default: []
@@ -27,28 +27,28 @@ options:
     type: path
   host:
     description:
-      - Inventory name of a compromised host. All keys that it has proven to have are banned, its recovery requests
-        become void, and it gets no keys until it is O(rebuilt).
+      - Inventory name of a compromised host. All keys that it has proven possession of are banned, its recovery
+        requests become void, and it receives no keys until it is O(rebuilt).
     type: str
   rebuilt:
-    description: O(host) was rebuilt, and is in service again.
+    description: Whether O(host) has been rebuilt and is back in service.
     type: bool
     default: false
   spared:
-    description: Keys that O(host) has only claimed, and did not have. Each claimed key must be here or in O(key_ids).
+    description: Keys that O(host) claimed to have but did not. Every claimed key must be listed here or in O(key_ids).
     type: list
     elements: str
     default: []
   fleet:
-    description: The hosts on which copies may be.
+    description: The hosts that may have copies of the keys.
     type: list
     elements: str
     default: []
   found:
-    description: By host, the result of M(keyops.lifecycle.private_key_info) with a search.
+    description: Maps each host to the result of M(keyops.lifecycle.private_key_info) with a search.
     type: dict
   revoke_first:
-    description: Revoke the certificates of keys that are still in use.
+    description: Whether to revoke certificates even if their keys are still in use.
     type: bool
     default: false
   dest:
@@ -81,7 +81,7 @@ key_ids:
   type: list
   elements: str
 recoverable:
-  description: Those of them that today's agents can recover.
+  description: The keys in RV(key_ids) that the current agents can recover.
   returned: success
   type: list
   elements: str
@@ -91,17 +91,17 @@ fleet:
   type: list
   elements: str
 to_revoke:
-  description: The certificates to offer to their issuers, in PEM.
+  description: The certificates to submit to their issuers for revocation, in PEM format.
   returned: success
   type: list
   elements: str
 left:
-  description: What somebody must still do.
+  description: The remaining manual steps.
   returned: success
   type: list
   elements: str
 lines:
-  description: The report.
+  description: The lines of the report.
   returned: success
   type: list
   elements: str

@@ -9,41 +9,41 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_destruction
-short_description: Destroy the archive of keys, by a decision of their agents
+short_description: Destroy archived keys after their recovery agents have approved
 version_added: 1.0.0
 description:
-  - Destroys sealed keys and shares, when a quorum of each key's agents has approved the decision. Records, the
-    log, the decision and its approvals stay. A destroyed key is not archived again.
-  - Keys that have a hold are kept, and so is what was held or archived after the agents were asked.
-  - With O(purpose=protect), it destroys the shares that are also there with a post-quantum layer, and
-    the key stays archived. Each share takes the approval of its own agent, whose machine has opened the other one.
-    Old shares take that of the agent who has their place now, or of a quorum of the new group, and
-    M(keyops.lifecycle.agent_proof) in the last half year.
-  - With O(purpose=retire), it destroys such old shares whether or not they have the layer.
+  - Destroys sealed keys and shares, when a quorum of each key's agents has approved the decision. Records, the log, the
+    decision and its approvals are kept. A destroyed key is not archived again.
+  - Keys under a hold are kept, as is anything that was put on hold or archived after the decision was requested.
+  - With O(purpose=protect), it destroys only shares that also exist with a post-quantum layer, and the key remains
+    archived. Each share requires the approval of its own agent, whose machine has decrypted the protected copy. A
+    former agent's shares require the approval of their successor or of a quorum of the new group, and a proof
+    (M(keyops.lifecycle.agent_proof)) from the last six months.
+  - With O(purpose=retire), it destroys former agents' shares whether or not they have the layer.
     M(keyops.lifecycle.recovery_agents) asks for that decision.
   - Nothing is destroyed in a vault that was rolled back, or in a SQLite vault that another process has open.
-  - Copies are not reached. Backups of the vault, deposits with escrow agencies and the key on its host are
-    yours to remove.
-  - With a vault server it takes the credential of the duty C(destroyer).
+  - Copies outside the vault are not affected. You must remove vault backups, escrow deposits and the key on its host
+    yourself.
+  - A vault server requires the duty C(destroyer).
 options:
   decision_id:
-    description: The approved decision.
+    description: ID of the approved decision.
     type: str
     required: true
   purpose:
-    description: What the decision must be about. Nothing is destroyed when it is about something else.
+    description: The expected purpose of the decision. Nothing is destroyed if the purpose differs.
     type: str
     choices: [destroy, protect, retire]
     default: destroy
   expected_heads:
     description: Heads that the event log must have, in addition to those that this controller remembers.
   recovery_groups:
-    description: Today's recovery groups. With O(purpose=protect), proofs of agents listed in C(lost) do not count.
+    description: The current recovery groups. With O(purpose=protect), proofs of agents listed in C(lost) do not count.
   certificate:
     description:
       - Absolute path on the controller for a signed certificate of destruction. It names the destroyed keys, the
         decision, what remains of them, and the copies that the event log knows of, such as deposits.
-      - Not with O(purpose=protect), which destroys no key.
+      - Cannot be used with O(purpose=protect), which destroys no key.
     type: path
   signing_key:
     description: Path on the controller of the key that signs O(certificate).
@@ -65,7 +65,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Destroy what the agents have decided to destroy
+- name: Destroy the keys of an approved decision
   keyops.lifecycle.key_destruction:
     vault:
       path: /srv/keyops/vault.db
@@ -84,7 +84,7 @@ results:
       type: str
       returned: success
     key_owner:
-      description: Whose key it was.
+      description: The key owner.
       type: str
       returned: success
     state:
@@ -93,7 +93,7 @@ results:
       type: str
       returned: success
     missing:
-      description: Who has yet to approve, or to pass a proof; empty if nobody is awaited.
+      description: The agents whose approval or proof is still missing. Empty if there are none.
       type: str
       returned: success
     changed:
@@ -101,7 +101,7 @@ results:
       type: bool
       returned: success
 summary:
-  description: A few lines for people, by key. The wording may change.
+  description: Human-readable summary, by key. The wording may change.
   returned: success
   type: list
   elements: str
