@@ -32,7 +32,7 @@ class ActionModule(LifecycleAction):
     def _gather(self, params: dict) -> Mapping:
         name = params["gathered_as"]
         if (name is None) == (params["gathered"] is None):
-            raise OptionError("gathered: give either it or gathered_as")
+            raise OptionError("gathered, gathered_as: specify exactly one of them")
         if name is None:
             return params["gathered"]
         # What modules returned is data. Raw, Ansible neither looks for templates in it nor copies it.

@@ -88,5 +88,5 @@ def test_a_host_writes_nothing_but_plain_text_to_the_terminal(tmp_path: Path) ->
     assert done.returncode == 2 and "failed=1" in output, output
     assert not set(output) & {"\x1b", "\x07", "\r", "\u202e"}, repr(output)
     assert r"\u001b[2J" in output and not [line for line in output.splitlines() if line.startswith("PLAY RECAP evil")]
-    left_out = ["23 more rows of results: left out, because of search.max_results"]
+    left_out = ["23 more rows of results were omitted because of search.max_results"]
     assert json.loads(seen.read_text()) == [7, left_out, {"complete": False}]

@@ -210,7 +210,7 @@ def test_verified_and_then_the_log_is_cut(desk: Desk) -> None:
     assert (bad["log_valid"], bad["last_exit_status"], bad["log_problems"]) == (0, 2, 1)
     assert (bad["log_head_number"], bad["digest"]) == (good["log_head_number"], good["digest"]), "the last good one"
     assert bad["last_success_timestamp_seconds"] == good["last_success_timestamp_seconds"]
-    assert f"event {len(events)} was the head once and is gone" in desk.log("verify")
+    assert f"event {len(events)}, an earlier head, is missing" in desk.log("verify")
     assert "KEYOPS_REASON=failed" in (desk.folder / "hook.verify").read_text()
 
 

@@ -15,7 +15,7 @@
       ansible.builtin.assert:
         that:
           - keyops_rotation.results | map(attribute='state') == ['due', 'due']
-          - keyops_rotation.results | map(attribute='reasons') | flatten | unique == ['it was made before ' ~ keyops_rotate_before]
+          - keyops_rotation.results | map(attribute='reasons') | flatten | unique == ['it was generated before ' ~ keyops_rotate_before]
           - __keyops_switch.results | map(attribute='changed') == [true, true]
           - __keyops_announced is changed
         fail_msg: "{{ [keyops_rotation, __keyops_switch | default(none)] | to_nice_yaml }}"

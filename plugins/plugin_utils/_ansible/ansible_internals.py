@@ -45,8 +45,8 @@ class ModuleRunner(ActionBase):
         result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
         if not filtered:
             raise AnsibleNotKnown(
-                "this release of ansible-core is not known to keyops.lifecycle, and nothing that the host returned was "
-                "used: install a release that the collection was tested with (docs/reference/supported.md)"
+                "this ansible-core release is unsupported by keyops.lifecycle, so the host's reply was discarded; "
+                "install a supported release (docs/reference/supported.md)"
             )
         warnings = [*map(_read_text, result.pop("warnings", None) or []), *filtered[-1]]
         return {**result, **({"warnings": warnings} if warnings else {})}

@@ -71,6 +71,6 @@ class ControllerTask:
         """Raise NotOnOwnMachine unless a module that uses an agent's keys runs on this machine."""
         if self.transport != "local":
             raise NotOnOwnMachine(
-                f"{module} runs on the agent's own machine only, with connection: local; it must not pass through "
-                f"another one (this task's connection is {self.transport!r})"
+                f"{module} must run on the agent's own machine, with connection: local (this task's connection is "
+                f"{self.transport!r})"
             )

@@ -39,8 +39,8 @@ def checked_form(what: str) -> Iterator[None]:
         yield
     except FormatError as error:
         raise FormatError(
-            f"what the host says of {what} does not have its form ({error}), and was not used: see what answers there "
-            "in place of Python, and run again"
+            f"the host's reply is malformed ({what}: {error}) and was discarded; check the host's Python interpreter, "
+            "and run again"
         ) from error
 
 

@@ -125,8 +125,8 @@ def _is_to_be_archived(item: object) -> bool:
 def _report_unarchived(mistakes: list[Mistake]) -> str:
     keys = [f"{host}:{mistake.name}" for mistake in mistakes for host in mistake.hosts]
     return (
-        f"Nobody archives {_list_first(keys)}, so what is encrypted to such a key is lost with it. Set keyops_vault "
-        "and keyops_recovery_groups for the host, or say archive: false beside the key."
+        f"Not archived: {_list_first(keys)}. If such a key is lost, so is all data encrypted to it. Set keyops_vault "
+        "and keyops_recovery_groups for the host, or set archive: false on the key."
     )
 
 

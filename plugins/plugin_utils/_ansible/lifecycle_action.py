@@ -200,9 +200,9 @@ class LifecycleAction(ModuleRunner):
             raise HostFailed({**result, "failed": True})
         answer = result.pop("relay", None)
         if not isinstance(result.get("results"), list):
-            raise FormatError("the host's reply has no results: see what answers there for Python, and run again")
+            raise FormatError("the host's reply has no results; check the host's Python interpreter, and run again")
         if result.pop("digest") != digest_of(result["results"], answer):
-            raise DigestMismatch("what the host returned was altered on its way (its digest differs); nothing was used")
+            raise DigestMismatch("the host's reply was altered in transit (digest mismatch) and was discarded")
         if result.get("changed") and not self._task.check_mode:
             changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
             self._host_changes = {**self._host_changes, **changes}
@@ -230,8 +230,8 @@ class LifecycleAction(ModuleRunner):
         if not self._connection.has_pipelining or (become and not getattr(become, "pipelining", become.name != "su")):
             raise OptionError(
                 f"the connection {self._connection.transport!r} with this become method cannot pipeline modules, so "
-                "passphrases would lie in files on the host; use ssh, local, docker, podman or another that can, and "
-                "sudo or doas"
+                "passphrases would be written to files on the host; use a connection that can (such as ssh, local, "
+                "docker or podman), with sudo or doas"
             )
 
     def _validate_options(self) -> dict:
@@ -255,7 +255,7 @@ class LifecycleAction(ModuleRunner):
         if options is None:
             if self.vault_required:
                 raise OptionError(
-                    "vault: is missing; for the embedded one give vault: {backend: sqlite, path: /path/to/vault.db}"
+                    "vault: is required; for the embedded vault, set vault: {backend: sqlite, path: /path/to/vault.db}"
                 )
             return None
         check_mode = bool(self._task.check_mode)

@@ -37,17 +37,17 @@ _FEW = 12
 
 def read_period(text: str, name: str, last: str, warn: Warn) -> str:
     """A period with a unit of the formats; ``last`` is the option's own name."""
-    form = f"give a number with {times.UNITS} behind it, like 24h or 30d"
+    form = f"specify a number followed by {times.UNITS}, like 24h or 30d"
     if not text.strip():
         if last == "keep":
             return ""
-        raise OptionError(f"{name}: it is empty; {form}, or leave it out")
+        raise OptionError(f"{name}: it is empty; {form}, or omit it")
     number, unit = re.fullmatch(r"\s*(\d*)\s*(.*?)\s*", text, re.DOTALL).groups()  # type: ignore[union-attr]
     if number and unit == "m":
         return _write_minutes(number, name, last, warn)
     unit = _UNITS.get(unit.lower(), "")
     if not number or not unit:
-        raise OptionError(f"{name}: {show(text)} is no period; {form}")
+        raise OptionError(f"{name}: {show(text)} is not a valid period; {form}")
     return f"{number}{unit}"
 
 
@@ -67,7 +67,7 @@ def read_days(text: str, name: str) -> str | int:
     read = read_period(text, name, "", lambda _text: None)
     number, unit = re.fullmatch(r"(\d+)(\w+)", read).groups()  # type: ignore[union-attr]
     if unit not in _DAYS:
-        raise OptionError(f"{name}: {show(text)} is no number of days; write it like 90 or 90d")
+        raise OptionError(f"{name}: {show(text)} is not a number of days; write it like 90 or 90d")
     return int(number) * _DAYS[unit]
 
 
@@ -77,7 +77,7 @@ def read_moment(text: str, name: str) -> str:
         read = datetime.fromisoformat(re.sub("[Zz]$", "+00:00", text.strip()))
     except ValueError:
         raise OptionError(
-            f"{name}: {show(text)} is no moment; write it in UTC and in quotes, like '2026-01-31T00:00:00Z'"
+            f"{name}: {show(text)} is not a valid timestamp; write it in UTC and in quotes, like '2026-01-31T00:00:00Z'"
         ) from None
     if read.tzinfo is None:
         form = times.write_time(read.replace(tzinfo=timezone.utc))
@@ -98,9 +98,9 @@ def read_leases(data: Mapping, name: str, warn: Warn) -> dict[str, Any]:
 def _read_lease(text: str, name: str, warn: Warn) -> str:
     if re.fullmatch("[0-9smhd]*", text):
         if name.endswith("secret_id_ttl") and re.fullmatch(r"[0-9]m", text):
-            warn(f"{name}: {text!r} are minutes; for months, give days")
+            warn(f"{name}: {text!r} is read as minutes; for months, specify days")
         return text
     read = read_period(text, name, "", warn)
     if read.endswith(("mo", "y")):
-        raise OptionError(f"{name}: a server knows no months and years; give days, like 90d")
+        raise OptionError(f"{name}: a vault server does not support months or years; specify days, like 90d")
     return f"{int(read[:-1]) * 7}d" if read.endswith("w") else read.replace("min", "m")

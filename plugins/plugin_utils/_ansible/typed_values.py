@@ -38,8 +38,8 @@ _SYNONYMS = {
 }
 #: Said where a value is none of the choices.
 _HINTS = {
-    "usage": "; one key has one usage: to decrypt, key_transport if it is RSA, and key_agreement otherwise",
-    "archive": "; true and false are taken, too",
+    "usage": "; a key has exactly one usage: for decryption, use key_transport with RSA and key_agreement otherwise",
+    "archive": "; true and false are also accepted",
 }
 
 #: Kinds of subject alternative names.
@@ -61,7 +61,7 @@ def read_list(option: dict, value: Any, name: str, _warn: typed_times.Warn) -> A
     if isinstance(value, (list, tuple)):
         return list(value)
     if isinstance(value, (bool, int, float)) or value == "":
-        raise OptionError(f"{name}: it must be a list; leave it out, or give [], for none")
+        raise OptionError(f"{name}: it must be a list; for none, omit it or specify []")
     if not isinstance(value, str):
         return [value]
     if option.get("elements") == "dict":
@@ -74,7 +74,7 @@ def read_single(option: dict, value: Any, name: str, warn: typed_times.Warn) -> 
     """One value of any type but a list."""
     kind, last = option.get("type", "str"), re.sub(r".*\.|\[\d+\]$", "", name)
     if kind == "int" and isinstance(value, bool):
-        raise OptionError(f"{name}: it must be a number, and yes, no, true and false are none")
+        raise OptionError(f"{name}: it must be a number, not a boolean (yes, no, true, false)")
     if kind == "dict" and not _is_dictionary(value):
         raise OptionError(f"{name}: it must be a dictionary, written like {{{_find_first_member(option)}: ...}}")
     if kind == "int" and last in typed_times.DAYS and isinstance(value, str):
@@ -107,7 +107,7 @@ def _read_choice(option: dict, value: Any, name: str, last: str) -> Any:
     meant = choices.get(word) or choices.get(_fold(_SYNONYMS.get(last, {}).get(word, "")))
     if meant or isinstance(value, bool):  # Ansible knows which choice a boolean is
         return meant or value
-    raise OptionError(f"{name}: {show(value)} is none of {', '.join(option['choices'])}{_HINTS.get(last, '')}")
+    raise OptionError(f"{name}: {show(value)} is not one of {', '.join(option['choices'])}{_HINTS.get(last, '')}")
 
 
 def _fold(word: str) -> str:
@@ -123,17 +123,17 @@ def _read_converted(value: Any, name: str, last: str, warn: typed_times.Warn) ->
     if isinstance(value, (list, tuple, dict)):
         kind = "dictionary" if isinstance(value, dict) else "list"
         form = (
-            "; put it in quotes, or leave out the blank behind the colon"
+            "; put it in quotes, or remove the space after the colon"
             if len(value) == 1 and kind == "dictionary"
             else ""
         )
-        raise OptionError(f"{name}: it must be one text, and not a {kind}{form}")
+        raise OptionError(f"{name}: it must be a string, not a {kind}{form}")
     if last == "mode" and isinstance(value, int):
         return _read_mode(value, name)
     if isinstance(value, (bool, int, float)) and last not in (*_NUMBERS, *typed_times.PERIODS):
         warn(
-            f"{name}: it was given without quotes, and is read as {str(value)!r}. Put it in quotes, as it is to be: "
-            "YAML makes 7 of 007, 750 of 12:30 and True of yes"
+            f"{name}: it was given without quotes, and is read as {str(value)!r}. Put it in quotes: YAML reads 007 as "
+            "7, 12:30 as 750 and yes as True"
         )
     return str(value)
 
@@ -144,7 +144,7 @@ def _read_mode(value: int, name: str) -> str:
     is_octal = not set(digits) - set("01234567") and len(digits) in (3, 4)
     owner, group, others = (int(digit) for digit in digits[-3:]) if is_octal else (0, 1, 1)
     if group & ~owner or others & ~group:
-        raise OptionError(f"{name}: without quotes, YAML makes {value} of it; write it like '{value:04o}'")
+        raise OptionError(f"{name}: without quotes, YAML reads it as {value}; write it like '{value:04o}'")
     return digits
 
 
@@ -166,7 +166,7 @@ def _read_text(kind: str, text: str, name: str, last: str, warn: typed_times.War
     if last in _OWNERS:
         return _read_owner(text, name, warn)
     if text == "" and last in _NEVER_EMPTY:
-        raise OptionError(f"{name}: it is empty; name the file, or leave it out")
+        raise OptionError(f"{name}: it is empty; specify a file, or omit the option")
     if kind != "path" and pem.looks_like_pem(text):
         # What is no UTF-8 in a file (UTF-16, a name in Latin 1) comes as surrogates, and Ansible takes none back.
         is_clean = "\0" not in text and not _SURROGATE.search(text)
@@ -174,7 +174,7 @@ def _read_text(kind: str, text: str, name: str, last: str, warn: typed_times.War
     if last not in _FREE:
         refuse_blanks([text], name)
     if last == "state_dir" and text and text[0] not in ("/", "~", "$"):
-        raise OptionError(f"{name}: {show(text)} is no absolute path; write it like /var/lib/keyops")
+        raise OptionError(f"{name}: {show(text)} is not an absolute path; write it like /var/lib/keyops")
     return text
 
 
@@ -194,22 +194,24 @@ def refuse_blanks(texts: Iterable[Any], name: str) -> None:
     """Raise OptionError for a text with a blank or line break at its end, which nobody sees."""
     for text in texts:
         if isinstance(text, str) and text != text.strip():
-            raise OptionError(f"{name}: {show(text)} {_read_blank(text)}, which would be a part of it; take that away")
+            raise OptionError(
+                f"{name}: {show(text)} {_read_blank(text)}, which would become part of the value; remove it"
+            )
 
 
 def _read_blank(text: str) -> str:
     where = "ends" if text != text.rstrip() else "begins"
     edge = text[-1] if where == "ends" else text[0]
-    return f"{where} with a {'line break' if edge in _LINE_ENDS else 'blank'}"
+    return f"{where} with a {'line break' if edge in _LINE_ENDS else 'space'}"
 
 
 def _read_owner(text: str, name: str, warn: typed_times.Warn) -> str:
     """The name of an owner, unchanged: keys may be archived for it."""
     if text != text.strip():
-        warn(f"{name}: {show(text)} {_read_blank(text)}, so it is another owner than {show(text.strip())}")
+        warn(f"{name}: {show(text)} {_read_blank(text)}, so it is a different owner from {show(text.strip())}")
     if text != unicodedata.normalize("NFC", text):
         warn(
-            f"{name}: {show(text)} has its accents as characters of their own (Unicode NFD, as macOS writes names of "
-            "files), so it is another owner than the same name as a keyboard types it"
+            f"{name}: {show(text)} has decomposed accents (Unicode NFD, as in macOS file names), so it is a different "
+            "owner from the same name typed on a keyboard (NFC)"
         )
     return text

@@ -23,7 +23,7 @@ def read(spec: dict, given: dict) -> tuple[dict, list[str]]:
     for name, secret in _masking.find_secrets(spec, given):
         # Converted, 0123 would be another passphrase than the one that was written.
         if not isinstance(secret, str) or secret == _masking.MASK:
-            raise OptionError(f"{name}: it must be a text, so put it in quotes (and a masked one is no passphrase)")
+            raise OptionError(f"{name}: it must be a string; put it in quotes (a masked value is not a passphrase)")
     options, warnings = typed.read(spec, given)
     validation = ArgumentSpecValidator(spec).validate(options)
     if validation.error_messages:

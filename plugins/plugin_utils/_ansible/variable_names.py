@@ -50,7 +50,7 @@ def describe_unknown(name: str, hosts: str = "") -> str:
     meant = f"did you mean {find_nearest(name)}?" if find_nearest(name) else "correct its name."
     return (
         f"{name}{f' ({hosts})' if hosts else ''}: keyops.lifecycle has no such variable; {meant} If it is your own, "
-        f"give it another prefix than {PREFIX}."
+        f"use a prefix other than {PREFIX}."
     )
 
 

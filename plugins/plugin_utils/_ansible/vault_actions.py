@@ -22,7 +22,7 @@ class VaultServerAction(LifecycleAction):
     def _open_vault(self, _name: str, options: dict | None) -> Server:
         if not options or options.get("backend") != "openbao":
             raise OptionError(
-                "vault.backend: this module works on a vault server; give vault: {backend: openbao, url: ...}"
+                "vault.backend: this module requires a vault server; set vault: {backend: openbao, url: ...}"
             )
         return Server(read_server_options(options, os.environ))
 

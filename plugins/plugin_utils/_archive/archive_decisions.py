@@ -186,13 +186,14 @@ def _refuse(decision: Decision, known: KeysInVault) -> Decision:
     if decision.row.get("without_mark", refusal["class"]) in SIGNS:
         # Evidence may be forged, so it alarms and freezes nothing.
         advice = (
-            " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it is "
-            "genuine, revoke the key's certificates and make a new key: what it has signed proves nothing any more."
+            " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it "
+            "is genuine, revoke the key's certificates and generate a new key: its signatures can no longer be "
+            "trusted."
         )
         return replace(decision, refusal={**refusal, "message": refusal["message"] + advice}, is_alarm=True)
     if refusal["class"] != _errors.NotWrappable.__name__:
         return decision
-    advice = ". The vault holds an archive of this key already, and this host has no receipt of it"
+    advice = ". The vault already holds an archive of this key, and this host has no receipt for it"
     return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
 
 
@@ -205,10 +206,10 @@ def _refuse_kept_inside(reason: str, has_archive: bool) -> dict:
     if not has_archive:
         return {"class": _errors.NotWrappable.__name__, "message": reason}
     message = (
-        "the key is archived, but not as it is wanted now (recovery_groups, key_owner, certificates), and its token "
-        f"does not give it out again: {reason}. If it was restored as not extractable, remove it from the token and "
-        "recover it again with extractable: true, while agents of the old groups can, or make a new key. Until then "
-        "only the agents of the old groups open its archive."
+        "the key's archive does not match the current settings (recovery_groups, key_owner, certificates), and its "
+        f"token does not export it again: {reason}. If it was restored as not extractable, remove it from the token "
+        "and recover it again with extractable: true while the old groups still have a quorum, or generate a new "
+        "key. Until then, only the agents of the old groups can recover it."
     )
     return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
 

@@ -17,7 +17,7 @@ def describe_skipped(refused: list[Decision]) -> str:
     """The warning about refused keys in a task that goes on without them."""
     named = ", ".join(f"{decision.row['key']} ({name_class(decision)})" for decision in refused[:_NAMED])
     more = f" and {len(refused) - _NAMED} more" if refused[_NAMED:] else ""
-    return f"{len(refused)} key(s) were refused and are not archived: {named}{more}; results have the reasons"
+    return f"{len(refused)} key(s) were refused and are not archived: {named}{more}; see results for the reasons"
 
 
 def name_class(decision: Decision) -> str:

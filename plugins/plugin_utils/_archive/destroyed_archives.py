@@ -26,8 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _DESTROYED = "keyops-destroyed/1"
 #: Why such a key is refused.
 EXPLANATION = (
-    "its agents have decided to destroy its archive, so it does not come back and is not archived again. Generate "
-    "a new key"
+    "its agents have decided to destroy its archive, so it cannot be recovered or archived again. Generate a new key"
 )
 
 

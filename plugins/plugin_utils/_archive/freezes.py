@@ -215,7 +215,7 @@ def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
         freeze(vault, key_id, reason, [paths.signing_key(key_id), paths.record(key_id, 1)])
     log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
     raise SigningRegisterRefused(
-        f"ALARM: the vault holds an archive of {', '.join(key_ids)}, which is registered as a signing key. Where the "
-        "key itself has proven that, it is frozen. Revoke its certificates and make a new key: what it has signed "
-        "proves nothing any more"
+        f"ALARM: the vault holds an archive of {', '.join(key_ids)}, which is registered as a signing key. It is "
+        "frozen if the key itself signed that registration. Revoke its certificates and generate a new key: its "
+        "signatures can no longer be trusted"
     )

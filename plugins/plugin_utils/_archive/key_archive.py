@@ -236,9 +236,9 @@ def _find_lost_heads(vault: Vault, heads: list[list]) -> list[str]:
         return []
     more = f" and {len(lost) - 1} more" if lost[1:] else ""
     return [
-        f"the receipts of this host name events that this vault's log does not have (event {lost[0].number}{more}): "
-        "the vault has lost or rewritten a part of its log, or it is another vault than the one that archived. Check "
-        "it with lifecycle_log_info and copies kept elsewhere."
+        f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
+        "vault has lost or rewritten part of its log, or the keys were archived in a different vault. Check it with "
+        "lifecycle_log_info and against copies kept elsewhere."
     ]
 
 
@@ -251,9 +251,9 @@ def check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> 
         for row in rows:
             if row["key_id"] in kinds:
                 raise RecoveryGroupError(
-                    f"keys: {row['key']} is the {kinds[row['key_id']]} key of the agent {agent.name!r} in the recovery "
-                    f"group {group.name!r}, and an agent's own key is never archived to the group it serves. Take it "
-                    "out of keys, or archive it to a group without this agent."
+                    f"keys: {row['key']} is the {kinds[row['key_id']]} key of the agent {agent.name!r} in the "
+                    f"recovery group {group.name!r}, and an agent's own key is never archived to their group. Remove "
+                    "it from keys, or archive it to a group without this agent."
                 )
 
 

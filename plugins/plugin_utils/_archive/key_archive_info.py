@@ -137,7 +137,10 @@ def _find_voiceless(sound: Iterable[Record]) -> Iterator[records.RecordProblem]:
     """The revisions that name agents whose word cannot count."""
     for revision in sound:
         if names := revisions.list_voiceless(revision):
-            text = f"the certificates of {', '.join(map(repr, names))} cannot be read, so they open nothing of it"
+            text = (
+                f"the certificates of {', '.join(map(repr, names))} cannot be read, so these agents do not count "
+                "toward a quorum"
+            )
             yield records.RecordProblem(paths.record(revision.key_id, revision.number), text)
 
 
@@ -192,4 +195,4 @@ def _find_void(
     for agent_id, path in [(agent_id, path) for agent_id, names in places.items() for path in names if path in objects]:
         poll = lift_statement.make_poll(key_id, freeze_id, {agent_id: [objects[path]]})
         if not any(has_voted(agent, poll) for agent in agents):
-            yield RecordProblem(path, "is no lift of these freezes by this agent, and does not count")
+            yield RecordProblem(path, "is not a valid unfreeze approval of these freezes by this agent, and is ignored")

@@ -73,7 +73,7 @@ def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | No
         ObjectNotFound: a key or the owner is not in the vault.
     """
     if bool(key_ids) == bool(key_owner):
-        raise OptionError("keys: give either keys or key_owner, which means all keys of that owner")
+        raise OptionError("keys: give either keys or key_owner (all keys of that owner), not both")
     if key_owner:
         history = read(vault, key_owner)
         if not history.revisions:

@@ -140,8 +140,8 @@ def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost
     is_single = len(shown) == 1
     number, place = ("A key is lost", "its place") if is_single else (f"{len(shown)} keys are lost", "their places")
     return (
-        f"{number}, and nothing was made in {place}: {'; '.join(shown)}. The other keys are done. lost: replace "
-        "makes a new key there, and what was encrypted to the lost one stays closed. "
+        f"{number}, and no replacement was generated in {place}: {'; '.join(shown)}. The other keys were processed. "
+        "lost: replace generates a new key there, which cannot decrypt data encrypted to the lost key. "
         + _write_remedy(vault is not None, host, request_command(inventory, host, lost), known)
     )
 
@@ -159,7 +159,7 @@ def _write_remedy(has_vault: bool, host: str, command: str, known: Sound) -> str
             f"It was archived from the host {former[0]!r}. Only if that is a former name of {host}, request it "
             f"with: {command} -e {shlex.quote(f'keyops_former_host={former[0]}')}"
         )
-    return f"To get it back, ask for it with: {command}"
+    return f"To recover it, request it with: {command}"
 
 
 def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:

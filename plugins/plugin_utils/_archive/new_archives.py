@@ -38,7 +38,7 @@ def read_sealed_keys(
 ) -> dict[str, SealedKey]:
     """By key ID what the host has sealed; raises unless it gave these answers to the possession challenges."""
     if set(relayed) != set(answers):
-        raise RecordMismatch("the host did not seal what it was asked to: run again")
+        raise RecordMismatch("the host did not seal the requested keys; run again")
     for key_id, item in relayed.items():
         possession.check_answer(answers[key_id], item["possession"])
     return {key_id: _read_sealed_key(item, owners[key_id], groups) for key_id, item in relayed.items()}
@@ -48,7 +48,7 @@ def _read_sealed_key(relayed: dict, key_owner: str, groups: tuple[RecoveryGroup,
     """What the host sealed, for exactly the groups and agents that were asked for."""
     message = canonical.decode(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
-        raise DigestMismatch("a sealed key does not have its digest or its groups: nothing was stored")
+        raise DigestMismatch("a sealed key does not match its digest or its recovery groups; nothing was stored")
     sealed_groups = []
     for group, relayed_group in zip(groups, relayed["groups"]):
         if len(relayed_group["shares"]) != len(group.agents):

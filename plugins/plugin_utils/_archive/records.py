@@ -50,7 +50,7 @@ class RecordProblem:
     @property
     def warning(self) -> str:
         """For the user, when the others are used."""
-        return f"{self.path} was left out, it is no sound record: {self.text}"
+        return f"{self.path} was skipped, because it is not a valid record: {self.text}"
 
 
 RevisionOrProblem = Union[Record, RecordProblem]
@@ -130,9 +130,13 @@ def find_problems_of_names(names: Iterable[str], last: int) -> list[RecordProble
     for path in names:
         number = path.rsplit("/", 1)[1]
         if not re.fullmatch("[1-9][0-9]{0,11}", number) or path.count("/") != 2:
-            problems.append(RecordProblem(path, "is not the name of a record; somebody put it there"))
+            problems.append(RecordProblem(path, "is not a valid record name; this collection did not write it"))
         elif int(number) > last:
-            problems.append(RecordProblem(path, f"lies beyond a gap, or was destroyed: the revisions end with {last}"))
+            problems.append(
+                RecordProblem(
+                    path, f"follows a missing revision, or was destroyed: the last consecutive revision is {last}"
+                )
+            )
     return problems
 
 

@@ -104,7 +104,7 @@ def _dump(entry: SigningKey) -> bytes:
     check_digest(entry.key_id)
     times.parse(entry.created)
     if entry.usage not in SIGNING_USAGES:
-        raise FormatError(f"the signing register takes signing usages only, not {entry.usage}")
+        raise FormatError(f"the signing register accepts only signing usages, not {entry.usage}")
     signing_proof.verify(entry.proof, entry.public_key, entry.key_id)
     encoded = {name: canonical.encode(getattr(entry, name)) for name in ("public_key", "proof")}
     return canonical.dumps({"format": VERSION, **asdict(entry), **encoded})

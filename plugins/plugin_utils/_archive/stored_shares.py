@@ -150,8 +150,9 @@ def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> 
     own = public_keys.load_of_certificate(signing_certificate)
     if read.issuer == read.subject and not certificate_signature.is_signed_by(read, own):
         raise OptionError(
-            f"{where}: this agent's signing key did not sign it, so it is another agent's, or older than that key. "
-            "Give the agent's own; if it is that, the agent moves post-quantum.pem away and enrols again"
+            f"{where}: it is not signed by this agent's signing key, so it belongs to another agent or predates that "
+            "key. Specify the agent's own certificate; if this is it, the agent must move post-quantum.pem away and "
+            "enrol again"
         )
 
 

@@ -89,14 +89,14 @@ def make(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Plan:
         return plan
     if item["issued"] or seen["issued"]:
         if asked is None:
-            raise FileMissing(f"path: there is no request at {item['path']}; make it with csr first")
+            raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
     elif asked and seen["refused"]["order"] == asked.identify_order(item):
         refusal = CertificateRefused(describe.make_printable(seen["refused"]["problem"]))
         return replace(plan, refusal=refusal, note=seen["refused"])
     elif not (check_mode or item["issuer"]):
         raise OptionError(
-            f"issued: {problem}, and no issuer has given another; give its text, or have your tasks put it to "
-            f"{item['certificate']}{HANDED_OVER}"
+            f"issued: {problem}, and no issuer has supplied a new certificate; pass it in this option, or have your "
+            f"tasks write it to {item['certificate']}{HANDED_OVER}"
         )
     return plan
 
@@ -141,5 +141,5 @@ def make_difference(plan: Plan) -> dict:
     """An item of the diff."""
     place = plan.item["certificate"]
     before, after = (_describe(issue) if issue else "" for issue in (plan.before, plan.after))
-    asked = plan.asked.content.facts() if plan.asked else {"key_id": "of a key that is not made yet"}
+    asked = plan.asked.content.facts() if plan.asked else {"key_id": "of a key that is not generated yet"}
     return {"before_header": place, "after_header": place, "before": before, "after": after or asked}

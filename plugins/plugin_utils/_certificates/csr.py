@@ -71,7 +71,7 @@ def _write_requests(task: ControllerTask, confirmed: Mapping[str, str] | None) -
 
 def _make_message(item: dict) -> str:
     return (
-        f"{item['key']}: this host has a receipt of {item['key_id'][:16]}..., but the vault has no such archive "
-        "that a recovery would open, or the key is frozen. So it is not certified. Archive it with key_archive, name "
-        "the vault that has its archive, or give require_receipt: false"
+        f"{item['key']}: this host has a receipt for {item['key_id'][:16]}..., but the vault has no recoverable "
+        "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "
+        "the vault that has its archive, or set require_receipt: false"
     )

@@ -77,7 +77,7 @@ class Issued:
         """Raise CertificateRefused unless it is valid now."""
         begin, end = self.shown["not_before"], self.shown["not_after"]
         if not begin or not end or not times.parse(begin) - _CLOCKS <= times.now() < times.parse(end):
-            raise CertificateRefused(f"it is valid from {begin} to {end}, and not now")
+            raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
     def ends_within(self, time: datetime.timedelta) -> bool:
         """Whether it ends so soon; not before its last third, or a short one would be replaced again and again."""
@@ -122,12 +122,12 @@ def read(pem: str, key_id: str | None = None) -> Issued:
     try:
         parsed = (ca_replies.parse if key_id else certificate_reading.parse)(pem.encode(), "the issuer's answer")
         if any(part.kind != certificate_parts.CERTIFICATE for part in parsed):
-            raise FormatError("there is a certificate request in it")
+            raise FormatError("it contains a certificate request (CSR)")
         path = ca_replies.build_path(parsed, key_id) if key_id else parsed
         loaded = tuple(x509.load_der_x509_certificate(part.der) for part in path)
         return Issued(path[0], describe.describe_certificate(path[0]), loaded, ca_replies.name_unused(parsed, path))
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
-        raise CertificateRefused(f"it is no certificate that can be read: {error}") from error
+        raise CertificateRefused(f"it is not a readable certificate: {error}") from error
 
 
 def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
@@ -143,12 +143,12 @@ def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
     _require_purposes(facts, asked)  # 4
     excess = _check_usages(facts, terms, terms.usage) if terms.usage else []  # 3, 4
     if issued.shown["ca"] and not asked.certificate_authority:  # 5
-        raise CertificateRefused("it makes the key an authority's, which was not asked for")
+        raise CertificateRefused("it is a CA certificate, which was not requested")
     _judge_signatures(issued, terms.issued_by)  # 6
     changed = [*excess, *_list_changed(issued, asked), *_list_changed_limits(issued, terms, bool(excess))]
-    warnings = [f"{place}: the issuer has changed what was asked for: {'; '.join(changed)}"] if changed else []
+    warnings = [f"{place}: the certificate differs from the CSR: {'; '.join(changed)}"] if changed else []
     if issued.unused:
-        warnings.append(f"{place}: left out certificates of the reply that are not in its chain: {issued.unused}")
+        warnings.append(f"{place}: ignored certificates in the reply that are not part of its chain: {issued.unused}")
     return warnings + (_check_policy(terms.policy, place, terms.usage, issued) if terms.usage else [])  # 7
 
 
@@ -202,9 +202,11 @@ def _judge_key_usage(facts: CertificateFacts, bits: tuple[str, ...], usage: str)
     is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
     surplus = [] if is_tls else [bit for bit in facts.key_usage or () if bit not in bits]
     if surplus or not (facts.key_usage or (facts.is_for_efs and usage in usages.NONSIGNING)):
-        what = f"allows {', '.join(surplus)}" if surplus else "has no key usage, and so allows everything"
+        what = f"allows {', '.join(surplus)}" if surplus else "has no key usage extension, and so allows everything"
         most = ", ".join(bits)
-        raise CertificateRefused(f"it {what}, and the key's usage is {usage}: have one issued with no more than {most}")
+        raise CertificateRefused(
+            f"it {what}, but the key's usage is {usage}; request a certificate that allows at most {most}"
+        )
 
 
 def _judge_purposes(facts: CertificateFacts, asked: Content, usage: str) -> None:
@@ -219,7 +221,9 @@ def _judge_purposes(facts: CertificateFacts, asked: Content, usage: str) -> None
         raise CertificateRefused(f"it is for {_name_purposes(surplus)}, which the usage {usage} does not allow")
     if asked.purposes and not facts.extended_key_usage:
         named = _name_purposes(asked.purposes)
-        raise CertificateRefused(f"it has no extended key usage, and so is for everything and not only for {named}")
+        raise CertificateRefused(
+            f"it has no extended key usage, so it is valid for any purpose instead of only {named}"
+        )
 
 
 def _judge_signatures(issued: Issued, issued_by: str | None) -> None:
@@ -264,4 +268,4 @@ def _list_changed_limits(issued: Issued, terms: Terms, excess_is_named: bool) ->
         yield "its extended key usage is not critical, which timeStamping requires"
     begin, end = (times.parse(issued.shown[name]) for name in ("not_before", "not_after"))
     if terms.days and (end - begin + _CLOCKS).days < terms.days:
-        yield f"it expires at {issued.shown['not_after']}, before the {terms.days} days are over"
+        yield f"it expires at {issued.shown['not_after']}, earlier than the requested {terms.days} days"

@@ -48,32 +48,33 @@ def issuer_of(item: Mapping, default: object) -> dict[str, Any] | None:
         return None
     if "path" not in item.get("request", {}):
         if "issuer" in item:
-            raise OptionError(f"issuer: {item.get('key')} has no request with a path, so there is nothing to sign")
+            raise OptionError(f"issuer: {item.get('key')} has no request.path, so there is no CSR to sign")
         return None
     issuer = check(item.get("issuer", default), str(item.get("key")))
     if "tasks" not in issuer and {**item, **item["request"]}.get("challenge_password"):
-        raise OptionError(f"challenge_password: of {item.get('key')}: only an issuer with tasks can use one; omit it")
+        raise OptionError(f"challenge_password: for {item.get('key')}: only an issuer with tasks can use one; omit it")
     return issuer
 
 
 def check(issuer: object, key: str) -> dict[str, Any]:
     """The issuer of this key; raises OptionError unless it has the right members."""
     if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _MEMBERS:
-        raise OptionError(f"issuer: of {key}: it has exactly one member, which is one of {', '.join(_MEMBERS)}")
+        raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_MEMBERS)}")
     kind, settings = next(iter(issuer.items()))
     if kind == "tasks":
         if not isinstance(settings, str) or not settings.startswith("/"):
-            raise OptionError(f"issuer.tasks: of {key}: it is the absolute path of a file of tasks on the controller")
+            raise OptionError(f"issuer.tasks: for {key}: it must be the absolute path of a task file on the controller")
         return dict(issuer)
     needed, possible = _MEMBERS[kind]
     if not isinstance(settings, Mapping) or not needed <= set(settings) <= needed | possible:
         raise OptionError(
-            f"issuer.{kind}: of {key}: it needs {', '.join(sorted(needed))}, and may have {', '.join(sorted(possible))}"
+            f"issuer.{kind}: for {key}: it needs {', '.join(sorted(needed))}, and may have "
+            f"{', '.join(sorted(possible))}"
         )
     if kind == "acme":
         paths = [settings[name] for name in ("webroot", "dns_tasks") if name in settings]
         if len(paths) != 1 or not str(paths[0]).startswith("/"):
-            raise OptionError(f"issuer.acme: of {key}: it needs either webroot or dns_tasks, as an absolute path")
+            raise OptionError(f"issuer.acme: for {key}: it needs either webroot or dns_tasks, as an absolute path")
     return dict(issuer)
 
 
@@ -85,7 +86,7 @@ def certificate_of(item: Mapping) -> str:
     """
     path = str(item.get("certificate") or str(item["request"]["path"]).removesuffix(".csr") + ".pem")
     if path == item.get("key") and not item.get("certificate"):
-        raise OptionError(f"certificate: {path} is the key itself; say where its certificate is to be")
+        raise OptionError(f"certificate: {path} is the key itself; specify a different path for its certificate")
     return path
 
 

@@ -80,7 +80,7 @@ def _check_seen(reply: HostReply, count: int) -> list[dict]:
             canonical.check_fields(row, _SEEN, "a row")
             canonical.check_fields(row["refused"], _NOTE, "a refusal")
         if len(reply.results) != count:
-            raise FormatError("the rows are not those of the task")
+            raise FormatError("the rows do not match the task")
     return list(reply.results)
 
 
@@ -103,7 +103,7 @@ def _check_displaced(task: ControllerTask, item: dict, other: Issued) -> list[st
     if task.vault is None or not item["key"] or key_bundles.is_wanted(item):
         return [f"{item['certificate']}: it replaces {what}; that one is kept in the state directory"]
     if not host_claims.was_at(task.vault, task.host, other.facts.key_id, item["key"]):
-        raise KeyExists(f"it is {what}, so it stays. Correct key or certificate, or remove the file to get a new one")
+        raise KeyExists(f"it is {what}, so it is kept. Correct key or certificate, or remove the file to get a new one")
     return []
 
 
@@ -193,8 +193,8 @@ def _describe_refused(task: ControllerTask, plans: Sequence[Plan], is_new: bool)
         keys = host_claims.list_event_keys(task.vault, task.host, list(zip(key_ids, messages)))
         task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
     message = (
-        f"what was issued is not used, and the old state stays: {'; '.join(messages)}. Have it revoked, and the "
-        "issuer's rules corrected"
+        f"the issued certificate was rejected, and the existing files are unchanged: {'; '.join(messages)}. Have it "
+        "revoked, and correct the issuer's configuration"
     )
     return [(message, type(refused[0].refusal).__name__)]
 

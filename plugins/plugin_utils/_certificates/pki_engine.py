@@ -44,7 +44,9 @@ def sign(server: Server, params: Mapping, check_mode: bool = False) -> dict:
     """
     mount, role, days = (params[name] for name in ("mount", "role", "days"))
     if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount) or not re.fullmatch(_NAME, role):
-        raise OptionError("mount, role: they are names of letters, digits, '_', '.' and '-'; a mount may have '/' too")
+        raise OptionError(
+            "mount, role: they must consist of letters, digits, '_', '.' and '-'; mount may also contain '/'"
+        )
     if days is not None and not 1 <= days <= 36500:
         raise OptionError("days: it must be 1 to 36500")
     asked = list(enumerate(params["requests"]))
@@ -90,11 +92,11 @@ def _make_result(outcomes: list[Mapping | KeyopsError]) -> dict:
 def _read_answer(answer: Answer, path: str, number: int) -> Mapping:
     if answer.status == 403:
         raise VaultForbidden(
-            f"vault: this credential may not have certificates signed at {path}; name another one for the issuer, or "
-            "grant it that with keyops_vault_pki_roles of the role vault"
+            f"vault: this credential may not have certificates signed at {path}; use another credential for the "
+            "issuer, or grant access with keyops_vault_pki_roles of the role vault"
         )
     if answer.status == 400:
-        raise IssuerRefused(f"requests[{number}]: {path} does not certify it: {answer.errors}")
+        raise IssuerRefused(f"requests[{number}]: {path} refuses to sign it: {answer.errors}")
     data = answer.body.get("data")
     if answer.status != 200 or not isinstance(data, Mapping) or not isinstance(data.get("certificate"), str):
         raise VaultError(
@@ -115,4 +117,4 @@ def _is_root(pem: str) -> bool:
         loaded = x509.load_pem_x509_certificate(pem.encode())
         return loaded.subject == loaded.issuer
     except ValueError as error:
-        raise VaultError("the server's PKI engine has a certificate in its chain that cannot be read") from error
+        raise VaultError("the CA chain of the server's PKI engine contains an unreadable certificate") from error

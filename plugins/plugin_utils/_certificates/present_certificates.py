@@ -64,7 +64,7 @@ def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Aske
     if not seen["request"]:
         if check_mode:
             return None
-        raise FileMissing(f"path: there is no request at {item['path']}; make it with csr first")
+        raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
     try:
         request = x509.load_pem_x509_csr(seen["request"].encode())
         content = request_profiles.content_of(request)
@@ -77,10 +77,10 @@ def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Aske
         x509.UnsupportedGeneralNameType,
         x509.DuplicateExtension,
     ) as error:
-        raise OptionError(f"path: the request at {item['path']} cannot be read; make it anew with csr") from error
+        raise OptionError(f"path: the CSR at {item['path']} cannot be read; create it again with csr") from error
     usage = item["usage"] or usage_of(frozenset(content.key_usage))
     if usage == CONFLICT:
-        raise OptionError("usage: is missing, and the request does not say one; say what the key is for")
+        raise OptionError("usage: is required, because the CSR does not state a usage")
     if item["subject"] or item["subject_alt_name"]:
         expected = request_profiles.read_wanted(item, usage, content.key_id, algorithm)
         wanted = (expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)).facts()
@@ -89,8 +89,8 @@ def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Aske
             return Asked(seen["request"], expected, usage)
         if differing:
             raise OptionError(
-                f"{differing[0]}: the request at {item['path']} says {content.facts()[differing[0]]!r}, and the task "
-                f"{wanted[differing[0]]!r}; make the request anew with csr"
+                f"{differing[0]}: the CSR at {item['path']} has {content.facts()[differing[0]]!r}, but the task "
+                f"specifies {wanted[differing[0]]!r}; create the CSR again with csr"
             )
     return Asked(seen["request"], content, usage)
 
@@ -98,27 +98,27 @@ def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Aske
 def judge_kept(asked: Asked | None, seen: dict, item: dict) -> tuple[Issued | None, str]:
     """The host's present certificate, and why it cannot stay."""
     if not seen["certificate"]:
-        return None, "there is none yet"
+        return None, "there is no certificate yet"
     try:
         before = issued.read(seen["certificate"])
         _require_first(before, asked.content.key_id if asked else seen["key_id"])
         before.check_moment()
     except CertificateRefused as error:
-        return None, f"the present one cannot stay: {error}"
+        return None, f"the current certificate cannot be kept: {error}"
     if before.facts.key_id != (asked.content.key_id if asked else seen["key_id"]):
-        return before, "the present one belongs to another key"
+        return before, "the current certificate belongs to another key"
     if asked is None:  # check mode, before the key's first CSR
         return before, ""
     # An issuer may have changed what was requested, so the two CSRs are compared, and not CSR and certificate.
     if seen["asked"] and seen["asked"] != asked.digest:
-        return before, "the CSR has changed since the present one was issued"
+        return before, "the CSR has changed since the current certificate was issued"
     # Releases up to 0a87812 left no note. They certified keys that they had generated, and went by the files' times.
     if not (seen["asked"] or seen["foreign_key"]) and seen["newer"] and _list_differences(before, asked):
-        return before, "other names or purposes were asked for since the present one was issued"
+        return before, "the requested names or purposes have changed since the current certificate was issued"
     if item["renew"]:
-        return before, "its renewal was asked for"
+        return before, "renewal was requested"
     if before.ends_within(datetime.timedelta(days=item["renew_days"])):
-        return before, f"the present one ends at {before.shown['not_after']}"
+        return before, f"the current certificate expires at {before.shown['not_after']}"
     return before, ""
 
 
@@ -154,6 +154,6 @@ def list_remarks(item: dict, seen: dict, asked: Asked, kept: Issued) -> Iterator
         )
     if seen["issuer_id"] and item["issuer_id"] and seen["issuer_id"] != item["issuer_id"]:
         yield (
-            f"{item['certificate']}: it is from the issuer {describe.make_printable(seen['issuer_id'])}, and the "
-            f"inventory names {item['issuer_id']}. The playbook rotate replaces it"
+            f"{item['certificate']}: it is from the issuer {describe.make_printable(seen['issuer_id'])}, but the "
+            f"inventory specifies {item['issuer_id']}. Run the playbook rotate to replace it"
         )

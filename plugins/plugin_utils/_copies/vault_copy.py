@@ -135,8 +135,8 @@ class Copier:
         # Another migration may have copied what came into the source after it was listed here.
         if additional := sorted(set(paths) - self._source.exists(paths)):
             raise VaultsDiffer(
-                f"the destination has objects that the source does not have: {_list_some(additional)}; it is another "
-                "vault, or in use already. Nothing was overwritten; give an empty destination"
+                f"the destination has objects that the source does not have: {_list_some(additional)}; it is a "
+                "different vault, or already in use. Nothing was overwritten; specify an empty destination"
             )
 
     def _compare(self, paths: list[str]) -> tuple[list[str], int]:
@@ -146,19 +146,20 @@ class Copier:
         other = [path for path in paths if path in ours and path in theirs and ours[path] != theirs[path]]
         if other:
             raise VaultsDiffer(
-                f"the destination has another content than the source under {_list_some(other)}. Nothing was "
-                "overwritten; find out which is genuine (each hashes to its name in sealed/, shares/; events chain)"
+                f"the destination and the source have different content under {_list_some(other)}. Nothing was "
+                "overwritten; find out which is genuine (objects in sealed/ and shares/ are named by their digest, "
+                "and events are hash-chained)"
             )
         if lost := [path for path in paths if path in ours and path not in theirs]:
             raise VaultsDiffer(
-                f"destroyed in the destination and not in the source: {_list_some(lost)}. Nothing comes back under a "
-                "destroyed name; give an empty destination, or destroy them in the source too"
+                f"destroyed in the destination and not in the source: {_list_some(lost)}. A destroyed object cannot "
+                "be written again; specify an empty destination, or destroy them in the source too"
             )
         unfinished = [path for path in paths if path not in ours and path in theirs]
         if kept := [path for path in unfinished if theirs[path] != PLACEHOLDER]:
             raise VaultsDiffer(
-                f"destroyed in the source and not in the destination: {_list_some(kept)}. Destroy them there with the "
-                "credential for that, then run again"
+                f"destroyed in the source and not in the destination: {_list_some(kept)}. Destroy them in the "
+                "destination with the destroyer credential, then run again"
             )
         return unfinished, len(paths) - len(ours)
 

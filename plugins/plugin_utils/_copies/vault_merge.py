@@ -113,10 +113,10 @@ def _list_warnings(
     copy: Vault, vault: Vault, strange: list[str], destroyed: int, retention: merged_history.Retention
 ) -> Iterator[str]:
     if strange:
-        text = f"{len(strange)} statements were not taken, such as {strange[0]}: no known agent has signed them"
-        yield f"{text}. A successor must stand in recovery_groups"
+        text = f"{len(strange)} statements were not merged, such as {strange[0]}: no known agent has signed them"
+        yield f"{text}. A successor must be listed in recovery_groups"
     if destroyed:
-        yield f"{destroyed} statements were left out: a decision has destroyed them in the vault"
+        yield f"{destroyed} statements were skipped: a decision has destroyed them in the vault"
     for decision_id in sorted(set(retention.marked.values())):
         yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
     if newer := sorted(

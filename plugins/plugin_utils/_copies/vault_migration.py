@@ -125,8 +125,8 @@ def _check_closed(source: NamedVault, closed: Head) -> None:
     event = _find_event(source, last)
     who = f" ({event.action} by {event.actor} for {event.host})" if event else ""
     raise VaultStillUsed(
-        f"source: event {last}{who} was written after event {closed.number}, which says that the vault goes on "
-        "elsewhere. Stop all plays, timers and agents that use the source, then run again"
+        f"source: event {last}{who} was written after event {closed.number}, which records the migration to another "
+        "vault. Stop all plays, timers and agents that use the source, then run again"
     )
 
 
@@ -139,7 +139,7 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
     problems = _list_problems(destination, head)
     if problems and problems != _list_problems(source, head):
         raise EventLogError(f"destination: the log does not verify: {problems[0].text}; see lifecycle_log_info")
-    return [f"the log of the source has a problem that came along: {problem.text}" for problem in problems[:10]]
+    return [f"the source's log has a problem, which was copied with it: {problem.text}" for problem in problems[:10]]
 
 
 def _list_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
@@ -153,7 +153,7 @@ def _warn_of_strangers(source: Vault) -> list[str]:
     """A warning when something in the source is no object of a vault."""
     names = [path for folder in paths.FOLDERS for path in source.strangers(f"{folder}/", 10)]
     shown = ", ".join(repr(name[:100]) for name in names[:10])
-    return [f"the source holds what is no object of a vault; it was left there: {shown}"] if names else []
+    return [f"the source contains entries that are not vault objects; they were not copied: {shown}"] if names else []
 
 
 def _make_result(counts: _Counts, copied: Counter, head: Head, changed: bool) -> dict:

@@ -103,5 +103,5 @@ def read_search(found: object) -> Search:
         omissions = tuple(map(str, found["not_looked_at"]))
     except (KeyError, TypeError, FormatError):
         return Search(problem="its answer is malformed")
-    problem = None if found["searched"].get("complete") else "its search ended at a limit; raise keyops_audit_search"
+    problem = None if found["searched"].get("complete") else "its search reached a limit; raise keyops_audit_search"
     return Search(keys, certificates, omissions, problem, " ".join(str(found.get("failure") or "").split())[:500])

@@ -96,7 +96,8 @@ def _read_search(params: Mapping, state: str) -> Search:
         return Search()
     if state == host_states.COMPROMISED:
         raise OptionError(
-            f"{params['host']} is compromised, and is not believed: wipe it, and give keyops_host_is_gone=true"
+            f"{params['host']} is compromised, so its replies are not trusted: wipe it, and set "
+            "keyops_host_is_gone=true"
         )
     search = host_keys.read_search(params["found"])
     if search.problem:

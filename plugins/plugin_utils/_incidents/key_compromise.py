@@ -78,9 +78,9 @@ def run(task: ControllerTask) -> dict:
 def _check_options(params: Mapping) -> None:
     check_reason(params["reason"])
     if not (params["key_ids"] or params["certificate"] or params["host"]):
-        raise OptionError("name what is compromised: key_ids, certificate or host")
+        raise OptionError("specify what is compromised: key_ids, certificate or host")
     if params["rebuilt"] and not params["host"]:
-        raise OptionError("rebuilt: name the host, too")
+        raise OptionError("rebuilt: it requires host")
     if params["dest"]:
         _files.check_target(os.path.abspath(params["dest"]))
 
@@ -96,7 +96,10 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
     found = [each for each in parts if each.kind == certificate_parts.CERTIFICATE]
     chosen = found if len(found) == 1 else [each for each in found if not each.is_authority]
     if len(chosen) != 1:
-        raise OptionError(f"certificate: {path} has {len(found)} certificates; give a file with that of the stolen key")
+        raise OptionError(
+            f"certificate: {path} has {len(found)} certificates; specify a file with only the certificate of the "
+            "stolen key"
+        )
     return [KnownCertificate(chosen[0].key_id, "", chosen[0].der)]
 
 
@@ -117,7 +120,7 @@ def _isolate_host(task: ControllerTask, survey: Survey, named: set[str]) -> tupl
             return keys | bans.find(vault, host_keys.list_proven(vault, survey, host)), False
         if before.reason == reason:
             raise OptionError(
-                f"host: {host} was rebuilt since. Add rebuilt to go on; for a new incident, give another reason"
+                f"host: {host} has since been rebuilt. Add rebuilt to continue; for a new incident, give another reason"
             )
     keys |= host_keys.list_proven(vault, survey, host)
     host_keys.require_known(host, task.hosts, bool(keys or before.state), "host")
@@ -194,16 +197,16 @@ def _list_left(
     steps = (
         (sorted(unknown), "Correct the key ID {}, which neither the vault nor a host has, or give its certificate."),
         (_list_undecided(task, key_ids), _DECIDE),
-        (unreached, "Make {} reachable, and run this again without leaving it out."),
+        (unreached, "Make {} reachable, and run this again with that host included."),
         (
             compromise_report.list_copies(searches, key_ids, True),
-            "Solve what kept {} from being rotated, and run this again.",
+            "Fix what prevented the rotation of {}, and run this again.",
         ),
         (
             compromise_report.list_copies(searches, key_ids, False),
             "Remove {}, or add it to keyops_keys, and run this again.",
         ),
-        ([name for name, search in searches.items() if search.failure], "Solve the failure on {}, and run this again."),
+        ([name for name, search in searches.items() if search.failure], "Fix the failure on {}, and run this again."),
         (agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
         (
             [host] if host and host_states.read(task.vault, host).state == host_states.COMPROMISED else [],
@@ -230,7 +233,7 @@ def _write_report(
             ("Reason", [task.params["reason"]]),
             ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
             (
-                f"NOT banned: {host} used them, but the vault does not have them as its own",
+                f"NOT banned: {host} used them, but the vault does not record them as its keys",
                 _list_undecided(task, key_ids),
             ),
             ("Void", [f"the recovery requests that {host} has made so far"] if host else []),

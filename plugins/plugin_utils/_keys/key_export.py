@@ -111,7 +111,7 @@ def _judge(task: ControllerTask, rules: dict[str, Any], signing: list[str]) -> l
         elif registered.get(row["key_id"], row["usage"]) != row["usage"]:
             raise UsageConflictRefused(
                 f"key {row['key_id'][:16]}...: the host says {row['usage']}, and the vault's signing register "
-                f"{registered[row['key_id']] or 'has an entry that the key did not make'}; it does not go out"
+                f"{registered[row['key_id']] or 'has an entry not signed by the key'}; it is not exported"
             )
     return warnings
 
@@ -120,9 +120,9 @@ def _list_advised_against(rule: Any, row: dict) -> list[str]:
     """What the rule of a key's usage only advises against; raises PolicyRefused for what it forbids."""
     if rule is None or rule.value == "allowed" or (rule.value == "token" and row["format"] == "token"):
         return []
-    allowed = "nowhere" if rule.value == "never" else "into a token only"
+    allowed = "must not be exported" if rule.value == "never" else "may be exported only into a token"
     message = (
-        f"{row['dest']}: a key of this usage is handed over {allowed} (rule usages.{row['usage']}.export: "
+        f"{row['dest']}: a key of this usage {allowed} (rule usages.{row['usage']}.export: "
         f"{rule.value}; set by {rule.origin}; source: {rule.source})"
     )
     if rule.enforced:
@@ -184,7 +184,9 @@ def _tell(task: ControllerTask, untold: list[dict], result: dict, layers: Mappin
     owner = task.params["key_owner"]
     messages = [export for export in untold if export["message"]]
     if messages and not owner:
-        raise OptionError("key_owner: is missing; an earlier export has a password for the vault that is not there yet")
+        raise OptionError(
+            "key_owner: is required, because the password of an earlier export has yet to be stored in the vault"
+        )
     detail = f"key owner {owner}" if owner else ""
     keys = [(key_id, f"{export['format']} {export['dest']}") for export in untold for key_id in export["key_ids"]]
     task.log.write("export", "success", host_claims.list_event_keys(task.vault, task.host, keys), detail)

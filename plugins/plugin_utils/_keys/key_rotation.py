@@ -99,8 +99,8 @@ def _confirm(task: ControllerTask, rows: Sequence[dict], walked: Walked) -> dict
         return {}
     if task.vault is None:
         raise NotArchivedRefused(
-            f"{', '.join(row['next'] for row in rows)}: a new nonsigning key takes its place only when its archive is "
-            "confirmed; give vault:, or archive: false for keys that nobody archives"
+            f"{', '.join(row['next'] for row in rows)}: a new nonsigning key is activated only after its archive is "
+            "confirmed; set vault:, or archive: false for keys that are not archived"
         )
     require_archived(rows, confirmed_archives.read(task.vault, [row["next_key_id"] for row in rows], walked))
     return {row["next_key_id"]: row["next_archived"] for row in rows}
@@ -109,11 +109,13 @@ def _confirm(task: ControllerTask, rows: Sequence[dict], walked: Walked) -> dict
 def require_archived(rows: Iterable[dict], archives: ConfirmedArchives) -> None:
     """Raise a refusal unless each successor is archived, and none was ever frozen for good."""
     for key_id, freeze in archives.frozen.items():
-        raise FrozenRefused(f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it and make another one")
+        raise FrozenRefused(
+            f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it and generate another one"
+        )
     missing = [row["next"] for row in rows if not archives.include(row["next_key_id"], row["next_archived"])]
     if missing:
         raise NotArchivedRefused(
-            f"{', '.join(missing)}: not archived, or this host has no receipt of it; archive it with key_archive first"
+            f"{', '.join(missing)}: not archived, or this host has no receipt for it; archive it with key_archive first"
         )
 
 

@@ -148,7 +148,7 @@ def _read_wish(task: ControllerTask) -> Wish:
     now = times.now()
     for option in ("ahead", "keep"):
         if params[option] and not times.is_period(params[option]):
-            raise OptionError(f"{option}: give a number with {times.UNITS} behind it, for example 30d or 2y")
+            raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")
     key_ids = frozenset(check_id(key_id, "key_ids") for key_id in params["key_ids"])
     return Wish(
         key_ids,
@@ -169,8 +169,8 @@ def _read_before(text: str) -> datetime.datetime:
     ahead = before - times.now()
     if ahead > _CLOCKS_DIFFER:
         raise OptionError(
-            f"before: {text} has not come yet (it is {times.write_time(times.now())} here), and a key made until then "
-            "would be rotated again on every run; give a moment that has passed"
+            f"before: {text} is in the future (it is now {times.write_time(times.now())}), so keys would be rotated "
+            "again on every run until then; specify a time in the past"
         )
     time.sleep(max(ahead.total_seconds(), 0))
     return before

@@ -130,8 +130,8 @@ def _confirm(
     if unconfirmed := (reply.relay or {}).get("unconfirmed", []):
         if task.vault is None:
             raise NotArchivedRefused(
-                f"{', '.join(item['key'] for item in unconfirmed)}: a nonsigning key is removed or replaced only when "
-                "its archive is confirmed; give vault:, or destroy_unarchived: true to lose it for good"
+                f"{', '.join(item['key'] for item in unconfirmed)}: a nonsigning key is removed or replaced only "
+                "when its archive is confirmed; set vault:, or destroy_unarchived: true to lose it permanently"
             )
         require_archived(unconfirmed, confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed]))
         confirmed = {item["key_id"]: item["sealed_key"] for item in unconfirmed}
@@ -149,20 +149,20 @@ def require_archived(unconfirmed: Sequence[dict], archives: ConfirmedArchives) -
         freeze = archives.frozen.get(item["key_id"])
         if freeze and not freeze.lifted_for:
             raise FrozenRefused(
-                f"key {item['key_id'][:16]}... is frozen ({freeze.reason}), so its archive gives it back to nobody, "
-                "and this copy is neither removed nor replaced; give destroy_unarchived: true to lose it for good"
+                f"key {item['key_id'][:16]}... is frozen ({freeze.reason}), so it cannot be recovered, and this copy "
+                "is neither removed nor replaced; set destroy_unarchived: true to lose it permanently"
             )
     for item in unconfirmed:
         if not archives.include(item["key_id"], item["sealed_key"]):
             why = (
-                "this host has no receipt of it"
+                "this host has no receipt for it"
                 if item["sealed_key"] is None
-                else "the vault has no such archive that a recovery would open"
+                else "the vault has no recoverable archive of it"
             )
             raise NotArchivedRefused(
                 f"{item['key']}: the nonsigning key {item['key_id'][:16]}... is not archived ({why}), so it is "
-                "neither removed nor replaced; archive it with key_archive, or give destroy_unarchived: true to lose "
-                "it for good"
+                "neither removed nor replaced; archive it with key_archive, or set destroy_unarchived: true to lose "
+                "it permanently"
             )
 
 

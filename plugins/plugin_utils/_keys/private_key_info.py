@@ -34,7 +34,7 @@ def run(task: ControllerTask) -> dict:
         rows = result.get(name)
         if isinstance(rows, (list, dict)) and len(rows) > most:
             result[name] = dict(islice(rows.items(), most)) if isinstance(rows, dict) else rows[:most]
-            omissions.append(f"{len(rows) - most} more rows of {name}: left out, because of search.max_results")
+            omissions.append(f"{len(rows) - most} more rows of {name} were omitted because of search.max_results")
     if omissions:
         before, searched = result.get("not_looked_at"), result.get("searched")
         result["not_looked_at"] = [*omissions, *(before if isinstance(before, list) else ())]

@@ -40,8 +40,8 @@ def run(task: ControllerTask) -> dict:
     archived = [item["key"] for item in task.params["archive"]]
     if archived and task.vault is None:
         raise OptionError(
-            "vault: is missing, and there are keys to archive; for the embedded one give vault: {backend: sqlite, "
-            "path: /path/to/vault.db} (keyops_vault of the roles)"
+            "vault: is required, because there are keys to archive; for the embedded vault, set vault: {backend: "
+            "sqlite, path: /path/to/vault.db} (keyops_vault in the roles)"
         )
     if archived:
         key_archive.read_groups(task.params)  # no key is made that nobody could archive

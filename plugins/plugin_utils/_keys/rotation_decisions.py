@@ -97,29 +97,29 @@ def list_remarks(row: dict, wish: Wish, history: KeyHistory) -> Iterator[str]:
     """What somebody has to look at, because no rotation does it."""
     for old in row["old"]:
         if row["key_id"] is None:
-            yield f"{row['key']}: there is no key; {old['key']} is an old one of it, and stays"
+            yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
         elif only_signs(old, history.archived) and _is_settled(old, row):
-            yield f"{old['key']}: an old key that signs; remove it with private_key when nothing needs it"
+            yield f"{old['key']}: an old signing key; remove it with private_key when it is no longer needed"
         elif not old["archived"] and _is_settled(old, row) and _is_time_over(old, row, wish, history):
-            yield f"{old['key']}: its time is over, but this host has no receipt of its archive, so it stays"
+            yield f"{old['key']}: it is due for removal, but this host has no receipt for its archive, so it is kept"
 
 
 def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -> Iterator[str]:
     if row["key_id"] in wish.key_ids:
         yield "its key ID was named"
     if wish.before and since < wish.before:
-        yield f"it was made before {times.write_time(wish.before)}"
+        yield f"it was generated before {times.write_time(wish.before)}"
     if item["algorithm"] and item["algorithm"] != row["algorithm"]:
         yield f"its algorithm is {row['algorithm']}, and {item['algorithm']} is wanted"
     rule = wish.policy.rule_for(row["usage"]).get("originator_usage_period") if wish.policy else None
     if rule and wish.is_near(since, times.find_period_end(since, rule.value)):
         end = times.write_time(times.find_period_end(since, rule.value))
-        yield f"its period of use ({rule.value}, {rule.source}) ends at {end}"
+        yield f"its usage period ({rule.value}, {rule.source}) ends at {end}"
 
 
 def _find_reasons_of_certificate(row: dict, item: dict, wish: Wish) -> Iterator[str]:
     if row["not_after"] and wish.is_near(times.parse(row["not_before"]), times.parse(row["not_after"])):
-        yield f"its certificate ends at {row['not_after']}"
+        yield f"its certificate expires at {row['not_after']}"
     if row.get("renew_after") and row["renew_after"] <= wish.now:
         yield f"its CA asks for renewal from {times.write_time(row['renew_after'])}"
     if row["issuer_id"] and item["issuer_id"] and row["issuer_id"] != item["issuer_id"]:
@@ -146,9 +146,8 @@ def hold_shared(planned: dict, others: Mapping[str, Mapping[str, str]]) -> dict:
     if not hosts:
         return planned
     problem = (
-        f"{planned['key']} is also in use on {', '.join(hosts)}, and rotating it would give each host a key of its "
-        "own. If you want that, give split_shared: true; otherwise see docs/reference/rotation.md, Keys that hosts "
-        "share"
+        f"{planned['key']} is also in use on {', '.join(hosts)}, and rotating it would give each host its own key. To "
+        "allow that, set split_shared: true; otherwise see docs/reference/rotation.md, Keys that hosts share"
     )
     return {**planned, "state": "shared", "problem": problem}
 

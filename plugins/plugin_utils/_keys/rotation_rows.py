@@ -67,7 +67,7 @@ def _check_rows(items: Sequence[dict], reply: HostReply, check: Callable[[Any], 
         for row in reply.results:
             check(row)
         if [row["key"] for row in reply.results] != [item["key"] for item in items]:
-            raise FormatError("the keys are not those of the task")
+            raise FormatError("the keys do not match the task")
     return list(reply.results)
 
 
@@ -75,7 +75,7 @@ def _check_looked(row: Any) -> None:
     _check(row, _LOOKED, _LOOKED_TEXTS)
     needed = _HAS.get(row["state"])
     if needed is None or any(row[name] is None for name in needed) or (row["key_id"] and not row["modified"]):
-        raise FormatError("a key has not what its state says")
+        raise FormatError("a key's fields do not match its state")
     for old in row["old"]:
         _check(old, _OLD, _OLD_TEXTS)
 
@@ -83,7 +83,7 @@ def _check_looked(row: Any) -> None:
 def _check_switched(row: Any) -> None:
     _check(row, _SWITCHED, _SWITCHED_TEXTS)
     if row["state"] not in _HAS or (row["changed"] and None in (row["key_id"], row["old_key_id"])):
-        raise FormatError("a key has not what its state says")
+        raise FormatError("a key's fields do not match its state")
 
 
 def _check(row: Any, fields: Mapping[str, type], texts: Iterable[str]) -> None:

@@ -78,7 +78,7 @@ class Check:
         self._about = f"{path} {canonical.hash_bytes(content)}"
         name = path[len(PREFIX) :]
         if not re.fullmatch("[0-9]{12}", name) or int(name) == 0:
-            self._report("misplaced", 0, f"{path} is not the name of an event; somebody put it there")
+            self._report("misplaced", 0, f"{path} is not a valid event name; this collection did not write it")
             return
         number, digest = int(name), canonical.hash_bytes(content)
         event = self._parse(number, content)
@@ -87,8 +87,7 @@ class Check:
             self._report(
                 "broken_chain",
                 number,
-                f"event {number} does not follow from the bytes of event "
-                f"{number - 1}: one of the two was altered or replaced",
+                f"event {number} does not chain to event {number - 1}: one of the two was altered or replaced",
                 self._last.digest,
             )
         if event and number >= self._since:
@@ -102,7 +101,9 @@ class Check:
     def stranger(self, path: str) -> None:
         """Something that is no object of a vault lies among the events."""
         self._about = path
-        self._report("stranger", 0, f"{path[:100]!r} is not the name of a vault object; somebody put it there")
+        self._report(
+            "stranger", 0, f"{path[:100]!r} is not a valid vault object name; this collection did not write it"
+        )
 
     def cut_off(self, expected: Iterable[Head]) -> Iterator[Problem]:
         for head in expected:
@@ -110,15 +111,15 @@ class Check:
                 yield Problem(
                     "cut_off",
                     head.number,
-                    f"event {head.number} was the head once and is gone: the log was "
-                    f"cut off and ends with {self._last.number}, or the event was removed (digest {head.digest})",
+                    f"event {head.number}, an earlier head, is missing: the log was truncated and ends with "
+                    f"{self._last.number}, or the event was removed (digest {head.digest})",
                 )
             elif self._seen[head.number] != head.digest:
                 yield Problem(
                     "cut_off",
                     head.number,
-                    f"event {head.number} is another one than when it was the head: "
-                    f"the log was cut off before it and written anew, or the event was altered (digest {head.digest})",
+                    f"event {head.number} has changed since it was the head: the log was truncated before it and "
+                    f"rewritten, or the event was altered (digest {head.digest})",
                 )
 
     def _parse(self, number: int, content: bytes) -> Event | None:
@@ -128,10 +129,12 @@ class Check:
             self._report("signature", number, f"event {number}: {error}")
             return None
         except FormatError as error:
-            self._report("unparsable", number, f"event {number} was edited or never was an event: {error}")
+            self._report("unparsable", number, f"event {number} was edited or is not an event: {error}")
             return None
         if event.number != number:
-            self._report("misplaced", number, f"event {number} says that it is {event.number}: events were reordered")
+            self._report(
+                "misplaced", number, f"event {number} contains the number {event.number}: events were reordered"
+            )
             return None
         return event
 
@@ -144,12 +147,14 @@ class Check:
             self._report(
                 "removed",
                 first,
-                f"{missing} missing although {number} exists: removed, or {number} was "
-                "claimed ahead by a writer that is not this software",
+                f"{missing} missing although {number} exists: removed, or {number} was written out of sequence by "
+                "other software",
                 str(first),
             )
         else:
-            self._report("claimed_ahead", number, f"event {number} was claimed ahead: {missing} missing before it")
+            self._report(
+                "claimed_ahead", number, f"event {number} was written out of sequence: {missing} missing before it"
+            )
         self._linked = False
 
     def _report(self, kind: str, number: int, text: str, also: str = "") -> None:

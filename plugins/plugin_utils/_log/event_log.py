@@ -79,8 +79,8 @@ def require_open(vault: Vault) -> None:
 def _require_here(move: moved_vault.Move | None) -> None:
     if move:
         raise VaultMoved(
-            f"vault: it went on in {move.destination} (event {move.number} of its log), and takes no new keys here. "
-            "Name that vault in keyops_vault, or in the option vault"
+            f"vault: it was migrated to {move.destination} (event {move.number} of its log), and accepts no new keys. "
+            "Specify that vault in keyops_vault, or in the option vault"
         )
 
 

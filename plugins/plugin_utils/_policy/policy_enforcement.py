@@ -102,9 +102,9 @@ def _judge_wished_on_token(policy: Policy, item: dict) -> Iterable[Violation]:
     """What is wrong with the options of a key on a token: its archive, and the request made with it."""
     usage, request = item["usage"], item.get("request")
     if item.get("archive") == "never":
-        remedy = "say archive: required, or leave the option out"
+        remedy = "set archive: required, or omit the option"
         for broken in policy_judge.judge_archive(policy, usage, False):
-            yield replace(broken, text="archive: never makes a key that nothing can archive", remedy=remedy)
+            yield replace(broken, text="archive: never generates a key that cannot be archived", remedy=remedy)
     if usage and request:
         purposes = request.get("extended_key_usage") or ()
         yield from policy_judge.judge_certificate(
@@ -125,7 +125,7 @@ def _judge_kept_unarchived(policy: Policy, item: dict) -> Iterable[Violation]:
     for usage in [item["usage"]] if item["usage"] else _NONSIGNING:
         for broken in policy_judge.judge_archive(policy, usage, False):
             text = "destroy_unarchived: true would lose a key without its archive"
-            yield replace(broken, text=text, remedy="leave the option out, and archive the key first")
+            yield replace(broken, text=text, remedy="omit the option, and archive the key first")
 
 
 def _is_up_to_host(policy: Policy, item: dict) -> bool:
@@ -172,7 +172,7 @@ def check_requests(option: object, items: Sequence[dict], facts: Sequence[dict])
             )
             if not item["require_receipt"]:
                 text = "require_receipt: false would have a key certified without its archive"
-                remedy = "leave the option out, and archive the key first"
+                remedy = "omit the option, and archive the key first"
                 broken += [
                     replace(violation, text=text, remedy=remedy)
                     for violation in policy_judge.judge_archive(policy, usage, False)

@@ -36,11 +36,11 @@ def judge_algorithm(policy: Policy, usage: str | None, word: str | None) -> Viol
     if word is None:
         return ()
     if allowed and not _fits(word, allowed):
-        remedy = "make a new key of an allowed algorithm" if allowed.value else "no key may have this usage"
+        remedy = "generate a new key with an allowed algorithm" if allowed.value else "no key may have this usage"
         return (_make_violation(allowed, usage, f"the algorithm {word} is not allowed", remedy),)
     if deprecated and _fits(word, deprecated):
-        remedy = "plan the move to another algorithm"
-        return (_make_violation(deprecated, usage, f"the algorithm {word} is deprecated", remedy, "deprecated are"),)
+        remedy = "plan the migration to another algorithm"
+        return (_make_violation(deprecated, usage, f"the algorithm {word} is deprecated", remedy, "deprecates"),)
     return ()
 
 
@@ -49,8 +49,8 @@ def judge_protection(policy: Policy, usage: str | None, place: str | None) -> Vi
     rule = policy.rule_for(usage).get("protection")
     if rule is None or place is None or place in _list_words(rule):
         return ()
-    remedy = f"make a new key on a {_list_words(rule)[0]}" if place == "file" else "make a new key in a file"
-    return (_make_violation(rule, usage, f"the key lives {'on' if place == 'token' else 'in'} a {place}", remedy),)
+    remedy = f"generate a new key on a {_list_words(rule)[0]}" if place == "file" else "generate a new key in a file"
+    return (_make_violation(rule, usage, f"the key is stored {'on' if place == 'token' else 'in'} a {place}", remedy),)
 
 
 def judge_file(
@@ -102,7 +102,7 @@ def judge_archive(policy: Policy, usage: str | None, archived: bool | None) -> V
         return ()
     if rule.value == "never" and archived:
         remedy = "do not archive keys of this usage; if it is archived already, revoke its certificates and replace it"
-        return (_make_violation(rule, usage, "keys of this usage are not archived", remedy),)
+        return (_make_violation(rule, usage, "keys of this usage must not be archived", remedy),)
     if rule.value == "required" and not archived:
         return (_make_violation(rule, usage, "the key is not archived", "archive it with key_archive"),)
     return ()
@@ -121,7 +121,7 @@ def judge_recovery_groups(policy: Policy, usage: str | None, groups: Iterable[tu
             _make_violation(required, usage, f"the recovery group {missing} is missing", "add it to recovery_groups")
         )
     for surplus in [name for name in names if allowed and name not in _list_words(allowed)]:
-        remedy = "take it out of recovery_groups"
+        remedy = "remove it from recovery_groups"
         violations.append(_make_violation(allowed, usage, f"the recovery group {surplus} is not allowed", remedy))
     for rule_name, index, what, remedy in (
         ("minimum_threshold", 1, "threshold", "raise it"),
@@ -148,7 +148,8 @@ def judge_layers(
         _make_violation(
             rule,
             usage,
-            f"{without} agents of the recovery group {name} have no post-quantum key, and {threshold} open a key",
+            f"{without} agents of the recovery group {name} have no post-quantum key, and {threshold} can recover a "
+            "key",
             "have them run the playbook enrol again, and put their new agent.yml into recovery_groups",
         )
         for name, threshold, without in groups
@@ -163,13 +164,13 @@ def judge_cryptoperiod(policy: Policy, usage: str | None, made: datetime | None,
     """
     violations = []
     for name, what, remedy in (
-        ("originator_usage_period", "protect new data", "replace it by a new key, and let its certificates end"),
+        ("originator_usage_period", "protect new data", "replace it with a new key, and let its certificates expire"),
         ("recipient_usage_period", "be used on this host", "archive it where that is allowed, and remove it from here"),
     ):
         rule = policy.rule_for(usage).get(name)
         if rule and made is not None and now >= times.find_period_end(made, rule.value):
             over = times.find_period_end(made, rule.value).date().isoformat()
-            text = f"the key was made on {made.date().isoformat()} and may not {what} since {over}"
+            text = f"the key was generated on {made.date().isoformat()} and may not {what} since {over}"
             violations.append(_make_violation(rule, usage, text, remedy, "for"))
     return tuple(violations)
 
@@ -256,9 +257,7 @@ def _list_words(rule: Rule | None) -> tuple[str, ...]:
     return rule.value if rule is not None and isinstance(rule.value, tuple) else ()
 
 
-def _make_violation(
-    rule: Rule | None, usage: str | None, text: str, remedy: str, verb: str = "allowed is"
-) -> Violation:
+def _make_violation(rule: Rule | None, usage: str | None, text: str, remedy: str, verb: str = "allows") -> Violation:
     if rule is None:
         raise AssertionError("a missing rule cannot be broken")
     value = rule.value if not isinstance(rule.value, tuple) else ", ".join(rule.value) or "nothing"

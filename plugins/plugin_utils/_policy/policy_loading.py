@@ -42,7 +42,7 @@ _SEVERITY = {
 _NEVER_ENFORCED = ("deprecated_algorithms",)
 
 #: What set the rules of a document without a name: never the profile that it extends.
-_NAMELESS = "the given policy, which has no name"
+_NAMELESS = "the unnamed policy"
 
 _RULE_1 = Rule(
     name="archive",
@@ -89,7 +89,7 @@ def _explain_not_read(path: str, option: str) -> str:
 
 def _list_mistakes(option: str, mistakes: list[policy_schema.Mistake]) -> str:
     listed = "; ".join(f"{option}{'.' if place else ''}{place}: {text}" for place, text in mistakes)
-    return f"{len(mistakes)} mistakes: {listed}" if mistakes[1:] else listed
+    return f"{len(mistakes)} errors: {listed}" if mistakes[1:] else listed
 
 
 @cache

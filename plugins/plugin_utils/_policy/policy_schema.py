@@ -92,7 +92,7 @@ class _Checker:
     def _enum(self, wanted: list, value: object, place: str, schema: dict) -> Iterator[Mistake]:
         if not any(_is_same(value, choice) for choice in wanted):
             names = [str(choice) for choice in wanted if choice is not None]
-            yield place, _explain(schema, f"{_show(value)} is none of {', '.join(names)}") + suggest(value, names)
+            yield place, _explain(schema, f"{_show(value)} is not one of {', '.join(names)}") + suggest(value, names)
 
     def _pattern(self, pattern: str, value: object, place: str, schema: dict) -> Iterator[Mistake]:
         if isinstance(value, str) and not re.search(pattern, value):
@@ -109,7 +109,7 @@ class _Checker:
         if wanted and isinstance(value, list):
             for index, item in enumerate(value):
                 if any(_is_same(item, other) for other in value[:index]):
-                    yield f"{place}[{index}]", f"{_show(item)} stands twice in the list"
+                    yield f"{place}[{index}]", f"{_show(item)} occurs twice in the list"
 
     def _items(self, schema: dict, value: object, place: str, dummy: dict) -> Iterator[Mistake]:
         for index, item in enumerate(value if isinstance(value, list) else ()):
@@ -131,12 +131,12 @@ class _Checker:
             if name not in known:
                 yield (
                     _extend_path(place, name),
-                    "is not known here" + (suggest(name, known) or f"; known are {', '.join(known)}"),
+                    "is unknown" + (suggest(name, known) or f"; expected one of {', '.join(known)}"),
                 )
 
     def _any_of(self, schemas: list, value: object, place: str, schema: dict) -> Iterator[Mistake]:
         if all(next(self.check(form, value, place), None) for form in schemas):
-            yield place, _explain(schema, "fits none of the forms")
+            yield place, _explain(schema, "matches none of the allowed forms")
 
     def _if(self, condition: dict, value: object, place: str, schema: dict) -> Iterator[Mistake]:
         fits = next(self.check(condition, value, place), None) is None

@@ -126,8 +126,8 @@ def warn_of_returned(vault: Vault, host: str, keys: Mapping[str, str]) -> list[s
         locate_replacement(key_id, host): key for key, key_id in keys.items() if not is_kept_for_reading(key, key_id)
     }
     return [
-        f"{names[path]}: a rotation replaced this key, and it is back, as after a restore of files. Replace it again "
-        f"with the playbook rotate and -e keyops_rotate_key_ids={keys[names[path]]}"
+        f"{names[path]}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
+        f"again with the playbook rotate and -e keyops_rotate_key_ids={keys[names[path]]}"
         for path in sorted(vault.exists(names))
     ]
 

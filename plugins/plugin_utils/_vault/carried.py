@@ -51,7 +51,9 @@ def load(path: str) -> dict[str, bytes]:
         value = canonical.load_object(text.translate(None, b" \t\r\n>`"), _FORMAT, {"objects": dict})
         return {name: canonical.decode(text) for name, text in value["objects"].items()}
     except FormatError as error:
-        raise FormatError(f"{path}: no whole recovery request or approval ({error}); have it sent again") from error
+        raise FormatError(
+            f"{path}: not a complete recovery request or approval ({error}); have it sent again"
+        ) from error
 
 
 def open_request(path: object, writable: bool) -> CarriedVault:
@@ -105,7 +107,7 @@ class CarriedVault(Vault):
         return sorted(path for path in self._objects if path.startswith(prefix) and path > after)[:limit]
 
     def _destroy(self, paths: Paths) -> None:
-        raise VaultReadOnly("nothing is destroyed in a carried request")
+        raise VaultReadOnly("nothing can be destroyed in a request file")
 
 
 class RememberingVault(Vault):

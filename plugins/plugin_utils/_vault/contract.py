@@ -84,7 +84,7 @@ class Vault(ABC):
             limit: at most so many, or None for all.
         """
         if not _PREFIX.fullmatch(prefix):
-            raise ObjectNameError(f"{prefix[:200]!r} is not the prefix of vault objects")
+            raise ObjectNameError(f"{prefix[:200]!r} is not a valid vault object prefix")
         names: Paths = []
         last = _checked([after])[0] if after else ""
         while page := self._list(prefix, last, limit):
@@ -167,5 +167,5 @@ def _checked(paths: Iterable[str]) -> Paths:
     unique = set(paths)
     for path in unique:
         if not isinstance(path, str) or not _PATH.fullmatch(path):
-            raise ObjectNameError(f"{str(path)[:200]!r} is not the name of a vault object")
+            raise ObjectNameError(f"{str(path)[:200]!r} is not a valid vault object name")
     return sorted(unique)

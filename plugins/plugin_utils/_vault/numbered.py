@@ -74,10 +74,9 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
         waiting = {paths[path]: waiting[paths[path]] + 1 for path in existing}
     if destroyed:
         raise DestroyedRefused(
-            f"{', '.join(sorted(destroyed)[:5])}: destroyed under dual control, and what was destroyed is not archived "
-            "again; generate a new key. If nobody condemned it, a vault server has deleted it: "
-            "docs/reference/vault.md says how "
-            "it comes back"
+            f"{', '.join(sorted(destroyed)[:5])}: destroyed under dual control, and a destroyed key cannot be "
+            "archived again; generate a new key. If no decision destroyed it, the vault server deleted it: see "
+            "docs/reference/vault.md to restore it"
         )
     return got
 

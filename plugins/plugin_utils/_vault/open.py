@@ -93,7 +93,7 @@ def _open_sqlite(path: object, check_mode: bool, make: bool, may_miss: bool) -> 
 
 def explain_missing(path: str) -> VaultUnavailable:
     """That there is no SQLite vault at a path."""
-    return VaultUnavailable(f"vault.path: there is no vault at {path}; name the one that key_archive has made")
+    return VaultUnavailable(f"vault.path: there is no vault at {path}; specify the one that key_archive created")
 
 
 class EmptyVault(Vault):

@@ -81,11 +81,11 @@ _SCHEMA = (
 
 _REMEDIES = (
     ("lock", VaultUnavailable, f"other processes have kept it busy for {PATIENCE:.0f} seconds; try again later"),
-    ("full", VaultFull, "there is no room left; free some space and run again, nothing is lost"),
+    ("full", VaultFull, "the disk is full; free some space and run again, nothing is lost"),
     ("not a database", NotAVault, "the file is not a SQLite database; name the vault file, or a new one"),
-    ("malformed", NotAVault, "the file is damaged; bring back a copy and verify its event log"),
-    ("readonly", VaultReadOnly, "the file or its folder can only be read; check owner, mode and mount"),
-    ("unable to open", VaultForbidden, "the file or its folder cannot be opened; check owner, mode and mount"),
+    ("malformed", NotAVault, "the file is damaged; restore a backup and verify its event log"),
+    ("readonly", VaultReadOnly, "the file or its directory is read-only; check owner, mode and mount"),
+    ("unable to open", VaultForbidden, "the file or its directory cannot be opened; check owner, mode and mount"),
 )
 
 
@@ -271,7 +271,7 @@ class SqliteVault(Vault):
     def _run(self, work: Callable[[sqlite3.Connection], _Result], patience: float | None = None) -> _Result:
         """The result of ``work``, which is done again from its start while other processes hold the lock."""
         if os.getpid() != self._process:
-            raise VaultError("a vault cannot be carried into another process; open it there")
+            raise VaultError("an open vault cannot be passed to another process; open it there")
         deadline, pause = time.monotonic() + (patience or PATIENCE), 0.001
         while True:
             try:

@@ -88,10 +88,12 @@ def make(path: str) -> None:
     except FileExistsError:
         return  # another process was first
     except NotADirectoryError as error:
-        raise OptionError(f"vault.path: {folder} is not a folder; name a file in a folder") from error
+        raise OptionError(f"vault.path: {folder} is not a directory; specify a file in a directory") from error
     except OSError as error:
         kind = VaultFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else VaultForbidden
-        raise kind(f"vault.path: {path} cannot be made: {error.strerror}; check {folder} and its free space") from error
+        raise kind(
+            f"vault.path: {path} cannot be created: {error.strerror}; check {folder} and its free space"
+        ) from error
 
 
 def _make_folders(folder: str) -> None:
@@ -117,14 +119,14 @@ def _sync_folder(folder: str) -> None:
 
 def _check_folder(folder: str, status: os.stat_result) -> None:
     if not stat.S_ISDIR(status.st_mode):
-        raise OptionError(f"vault.path: {folder} is not a folder; name a file in a folder")
+        raise OptionError(f"vault.path: {folder} is not a directory; specify a file in a directory")
     if status.st_mode & 0o022:
         raise VaultUnsafe(
-            f"vault.path: others can write the folder {folder}, so they could plant files beside the vault; "
-            f"run 'chmod go-w {folder}', or give the vault a folder of its own (a missing one is made)"
+            f"vault.path: others can write to the directory {folder}, so they could plant files next to the vault; "
+            f"run 'chmod go-w {folder}', or give the vault its own directory (it is created if missing)"
         )
     if status.st_uid not in (0, os.geteuid()):
-        raise VaultUnsafe(f"vault.path: the folder {folder} belongs to another user; use a folder of your own")
+        raise VaultUnsafe(f"vault.path: the directory {folder} belongs to another user; use a directory of your own")
 
 
 def _check_file(path: str, status: os.stat_result) -> None:
@@ -136,6 +138,6 @@ def _check_file(path: str, status: os.stat_result) -> None:
         raise VaultUnsafe(f"vault.path: {path} belongs to another user; run as its owner, who alone may use this vault")
     if status.st_mode & 0o177:
         raise VaultUnsafe(
-            f"vault.path: others can reach {path} (mode {stat.S_IMODE(status.st_mode):04o}); "
-            f"find out who did, check the event log, then run 'chmod 600 {path}'"
+            f"vault.path: others can access {path} (mode {stat.S_IMODE(status.st_mode):04o}); find out who did, check "
+            f"the event log, then run 'chmod 600 {path}'"
         )

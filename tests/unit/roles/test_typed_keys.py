@@ -57,5 +57,5 @@ def test_what_is_meant_is_made_and_archived(tmp_path: Path) -> None:
 def test_a_usage_that_may_be_two_is_an_error_before_any_key_is_made(tmp_path: Path) -> None:
     key = {"key": f"{tmp_path}/mail.key", "usage": "encryption", "algorithm": "rsa-2048"}
     status, output = provision(tmp_path, keyops_keys=[key])
-    assert status != 0 and "key_transport if it is RSA" in output
+    assert status != 0 and "key_transport with RSA" in output
     assert not list(tmp_path.glob("*.key"))

@@ -42,8 +42,8 @@ except ImportError:
     _HAS_REQUESTS = False
 
 LIBRARY_MISSING = (
-    "acme: this issuer requires the Python library acme on the controller; install what requirements-acme.txt of the "
-    "collection lists"
+    "acme: this issuer requires the Python library acme on the controller; install the collection's "
+    "requirements-acme.txt"
 )
 _ANSWER_LIMIT = 1_000_000
 _LONGEST_READ = 30.0
@@ -168,7 +168,7 @@ class AcmeConnection:
         while True:
             answer = attempt()
             if answer.status in (429, 503) and answer.retry_after is not None:
-                self.wait(max(answer.retry_after, _PAUSES[0]), f"the end of a pause ({answer.problem})")
+                self.wait(max(answer.retry_after, _PAUSES[0]), f"the end of a retry delay ({answer.problem})")
             elif answer.status not in (0, 500, 502, 503, 504):
                 return answer
             elif pause := next(pauses, None):

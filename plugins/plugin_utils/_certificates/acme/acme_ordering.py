@@ -69,7 +69,7 @@ def read_csr(text: str, kind: str) -> Csr:
     """Raises OptionError or FormatError unless the challenge type ``kind`` can validate all of its names."""
     facts = certificate_reading.parse(text.encode(), "request")[0]
     if facts.key_usage is not None and "digitalSignature" not in facts.key_usage:
-        raise OptionError("ACME issues TLS certificates, which sign; give this key another issuer")
+        raise OptionError("ACME issues only TLS certificates for signing keys; use another issuer for this key")
     try:
         extensions = x509.load_der_x509_csr(facts.der).extensions
         names = list(extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
@@ -223,5 +223,5 @@ def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping:
 
 def _require(answer: AcmeAnswer, what: str) -> AcmeAnswer:
     if not answer.ok:
-        raise IssuerRefused(f"the CA refuses {what} ({answer.problem}); correct what it names, and run again")
+        raise IssuerRefused(f"the CA refuses {what} ({answer.problem}); correct the reported problem, and run again")
     return answer

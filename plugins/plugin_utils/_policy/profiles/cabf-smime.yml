@@ -23,7 +23,7 @@ usages:
     certificate_forbidden_key_usage:
       value: [keyEncipherment, dataEncipherment, keyAgreement, keyCertSign, cRLSign, encipherOnly, decipherOnly]
       source: CA/Browser Forum S/MIME Baseline Requirements 1.0.12, section 7.1.2.3 e (signing only)
-      note: The requirements know dual use too. A dual-use key can never be archived, so this profile does not.
+      note: The requirements also allow dual use. This profile does not, because a dual-use key can never be archived.
     certificate_required_extended_key_usage: &email
       value: [emailProtection]
       source: CA/Browser Forum S/MIME Baseline Requirements 1.0.12, section 7.1.2.3 f
@@ -44,7 +44,7 @@ usages:
     archive: &escrow
       value: allowed
       source: CA/Browser Forum S/MIME Baseline Requirements 1.0.12, section 4.12.1
-      note: Subscribers are told that their keys are escrowed, and others archive them with their consent only (6.1.2).
+      note: Subscribers must be notified of escrow, and others may archive their keys only with their consent (6.1.2).
     certificate_max_validity: *validity
     certificate_required_key_usage:
       value: [keyEncipherment]

@@ -25,7 +25,7 @@ usages:
         December 2024), timeframe
       note: >-
         New acquisitions are CNSA 2.0 compliant by 1 January 2027; CNSA 2.0 is mandated by 31 December 2031, unless
-        otherwise noted. To leave CNSA 1.0 now, set algorithms without these.
+        otherwise noted. To drop CNSA 1.0 now, remove these from algorithms.
   certificate_signing: &other_signing
     algorithms:
       value: [ml-dsa-87, rsa-3072+, ec-p384]
@@ -50,7 +50,7 @@ usages:
     algorithms:
       value: [ec-p384]
       source: CNSSP 15 (2016), annex B
-      note: CNSA 2.0 itself has no key agreement. ML-KEM-1024 takes its place.
+      note: CNSA 2.0 itself has no key agreement. ML-KEM-1024 replaces it.
     deprecated_algorithms:
       value: [ec-p384]
       source: *dates

@@ -10,7 +10,7 @@ all_usages:
   maximum_mode:
     value: '0640'
     source: keyops.lifecycle, docs/reference/policy.md (default)
-    note: The owner may read and write, the group may read, others nothing.
+    note: The owner may read and write, the group may read, and others have no access.
 
 usages:
   signature: &signing
@@ -22,7 +22,7 @@ usages:
     deprecated_algorithms: &weak_rsa
       value: [rsa-2048]
       source: NIST SP 800-57 Part 1 Rev. 5, section 5.6.3, table 4
-      note: RSA-2048 has a strength of 112 bits, with which data is to be protected through 2030 only.
+      note: RSA-2048 has a strength of 112 bits, which is acceptable for protecting data only through 2030.
     archive:
       value: never
       source: keyops.lifecycle, rule 1 (a signing key is never archived)
@@ -37,10 +37,10 @@ usages:
     archive: &archived
       value: required
       source: keyops.lifecycle, rule 5 (no key is ever lost)
-      note: Everything encrypted to a lost key is lost, too. To lift the rule, use null or allowed.
+      note: Everything encrypted to a lost key is lost, too. To remove the rule, use null or allowed.
     minimum_threshold: &quorum
       value: 2
-      source: keyops.lifecycle, rule 3 (a quorum is mathematics)
+      source: keyops.lifecycle, rule 3 (the quorum is enforced by cryptography)
   key_agreement:
     algorithms:
       value: [ec-p256, ec-p384, ec-p521, ec-brainpoolp256r1, ec-brainpoolp384r1, ec-brainpoolp512r1, x25519, x448]

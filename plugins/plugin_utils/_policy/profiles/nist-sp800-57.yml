@@ -12,7 +12,7 @@ usages:
     algorithms: &signing
       value: [rsa-2048+, ec-p256, ec-p384, ec-p521, ed25519, ed448]
       source: NIST SP 800-57 Part 1 Rev. 5, section 5.6.1.1, table 2
-      note: A strength of 112 bits or more. Longer RSA keys than the table's steps have at least the strength of the step.
+      note: A strength of 112 bits or more. An RSA size between two rows of the table has at least the lower strength.
     originator_usage_period: &signature_period
       value: 3y
       source: NIST SP 800-57 Part 1 Rev. 5, section 5.3.6, item 1 (private signature key), and table 1
@@ -57,4 +57,4 @@ usages:
     archive:
       value: allowed
       source: NIST SP 800-57 Part 1 Rev. 5, section 8.3.1, table 9 (private static key-agreement key)
-      note: Where the key is needed to reconstruct others, as for messages that were encrypted to it.
+      note: Applies if the key is needed to reconstruct other keys, such as those of messages encrypted to it.

@@ -27,7 +27,7 @@ def list_remarks(life: Mapping[str, Any], approle: str) -> list[str]:
     if not seconds or not end or _write_utc(end) - datetime.now(timezone.utc) > timedelta(seconds=seconds / 4):
         return []
     return [
-        f"vault.secret_id: it ends at {str(end)[:19]}Z. Ask an administrator of the vault server for a new one: "
+        f"vault.secret_id: it expires at {str(end)[:19]}Z. Ask an administrator of the vault server for a new one: "
         f"bao write -f -wrap-ttl=1h {approle}/secret-id"
     ]
 

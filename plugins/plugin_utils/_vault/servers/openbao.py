@@ -104,7 +104,7 @@ class OpenBaoVault(Vault):
         version = options.get("version") if isinstance(options, Mapping) else None
         if answer.status == 403:
             raise VaultForbidden(
-                f"vault.mount: this credential may do nothing with an engine at {self._mount!r}, or there is none; use "
+                f"vault.mount: this credential has no access to an engine at {self._mount!r}, or there is none; use "
                 "the credential of this duty, and check the mount and the namespace (role vault)"
             )
         if answer.status != 200 or (engine.get("type"), version) != ("kv", "2"):
@@ -125,9 +125,9 @@ class OpenBaoVault(Vault):
 
     def _explain_expiry(self, when: str) -> ArchiveExpires:
         return ArchiveExpires(
-            f"vault.mount: the engine {self._mount!r} deletes what it gets ({when}), so it is no archive; set "
-            "delete_version_after of its configuration to 0s (role vault), and see docs/reference/vault.md for what "
-            "is in it"
+            f"vault.mount: the engine {self._mount!r} deletes objects automatically ({when}), so it cannot be an "
+            "archive; set delete_version_after in its configuration to 0s (role vault), and see "
+            "docs/reference/vault.md for existing objects"
         )
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
@@ -233,8 +233,8 @@ class OpenBaoVault(Vault):
         if answer.status in (200, 204, 404, 405):
             return NotAVault(
                 f"vault.mount: there is no key-value engine of version 2 at {self._mount!r} "
-                f"({answer.errors or answer.status}); the role vault makes one, and a standby that was cut off "
-                "from its leader may need a restart to know it"
+                f"({answer.errors or answer.status}); the role vault creates one. A standby that was disconnected "
+                "from its leader may need a restart to see it"
             )
         return VaultError(f"the vault cannot {what} {shown}: {answer.status} {answer.errors}")
 

@@ -57,8 +57,8 @@ _PASSING = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
 _UPGRADING = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 3.0
 _ENDED = (
-    ". A secret ID ends after some time (90 days as the role vault makes them); then an administrator of the vault "
-    "server makes a new one: bao write -f -wrap-ttl=1h auth/approle/role/NAME/secret-id"
+    ". A secret ID expires (after 90 days, by default of the role vault); an administrator of the vault server can "
+    "create a new one: bao write -f -wrap-ttl=1h auth/approle/role/NAME/secret-id"
 )
 
 
@@ -68,8 +68,8 @@ class Server:
     def __init__(self, options: ServerOptions) -> None:
         if hvac is None:
             raise OptionError(
-                "vault.backend: openbao needs the Python library hvac on the controller; install what "
-                "requirements-openbao.txt of the collection lists"
+                "vault.backend: openbao requires the Python library hvac on the controller; install the collection's "
+                "requirements-openbao.txt"
             )
         self.options = options
         self._product: Product | None = None
@@ -146,8 +146,8 @@ class Server:
         if answer.status == 403 and not _is_policy_refusal(answer) and self._is_spent(token):
             if self.options.auth_method == "token":
                 raise VaultForbidden(
-                    "vault.token: the server does not know this token: it has expired, was revoked, or is another "
-                    "server's or namespace's; log in anew, or let the collection do it (vault.auth_method)"
+                    "vault.token: the server does not know this token: it has expired, was revoked, or belongs to "
+                    "another server or namespace; log in again, or set vault.auth_method to log in automatically"
                 )
             answer = self._send(method, path, self._log_in(token), **request)
         return answer
@@ -223,7 +223,7 @@ class Server:
 def _read_health(connection: Connection, end: float) -> Answer:
     health = connection.read_health(end)
     if health.status == 200 and not identify(health.body):
-        return unavailable("it does not know its cluster yet")
+        return unavailable("it has not joined its cluster yet")
     return health
 
 

@@ -171,7 +171,7 @@ def _read_body(response: Any, end: float) -> Mapping[str, Any]:
         for part in response.iter_content(1 << 16):
             content += part
             if len(content) > _ANSWER_LIMIT or time.monotonic() > end:
-                raise requests.Timeout("the answer does not end")
+                raise requests.Timeout("the response does not end")
     try:
         body = json.loads(bytes(content))
     except ValueError:

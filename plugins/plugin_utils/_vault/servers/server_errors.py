@@ -26,23 +26,25 @@ def named_errors(options: ServerOptions) -> Iterator[None]:
         yield
     except requests.exceptions.SSLError as error:
         if "EOF occurred" in str(error) or "UNEXPECTED_EOF" in str(error):
-            raise requests.ConnectionError("the connection was cut") from error
+            raise requests.ConnectionError("the connection was closed") from error
         remedy = (
-            "check vault.ca_cert, the host name in the server's certificate, and vault.client_cert where it wants one"
+            "check vault.ca_cert, the host name in the server's certificate, and vault.client_cert if the server "
+            "requires one"
         )
         if options.verify is True and "CERTIFICATE_VERIFY_FAILED" in str(error):
-            remedy = (
-                "no vault.ca_cert is given: name the file with the certificate of the authority of your servers there"
-            )
+            remedy = "vault.ca_cert is not set: set it to the file with the CA certificate of your servers"
         if "key usage extension" in str(error) or "Key Identifier" in str(error):
             remedy = (
-                "Python 3.13 demands it: have that certificate issued anew with it (docs/how-to/production.md, TLS)"
+                "Python 3.13 requires this extension: have the certificate reissued with it "
+                "(docs/how-to/production.md, TLS)"
             )
         raise VaultUnavailable(
             f"vault.url: the TLS connection to {options.url} fails ({_find_reason(error)}); {remedy}"
         ) from error
     except (requests.exceptions.InvalidURL, requests.exceptions.InvalidProxyURL) as error:
-        raise OptionError(f"vault.url: {options.url} (or the proxy in the environment) is no valid address") from error
+        raise OptionError(
+            f"vault.url: {options.url} (or the proxy in the environment) is not a valid address"
+        ) from error
     except OSError as error:
         if isinstance(error, requests.RequestException):
             raise

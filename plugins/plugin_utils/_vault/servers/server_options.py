@@ -135,7 +135,7 @@ def _read_url(text: str) -> str:
     if parts.path.strip("/"):
         raise OptionError("vault.url: it has a path; set vault.mount and vault.namespace instead")
     if parts.scheme == "http" and not is_loopback(parts.hostname):
-        raise OptionError("vault.url: plain http would send credentials in clear; use https")
+        raise OptionError("vault.url: plain http would send credentials unencrypted; use https")
     return f"{parts.scheme}://{parts.netloc}"
 
 
@@ -150,7 +150,7 @@ def is_loopback(host: str) -> bool:
 def _read_segments(text: str, option: str) -> str:
     if not _SEGMENTS.fullmatch(text.strip("/")):
         raise OptionError(
-            f"vault.{option}: it must be names of letters, digits, '_', '.' and '-', with '/' between them"
+            f"vault.{option}: it must consist of letters, digits, '_', '.' and '-', with '/' between segments"
         )
     return text.strip("/")
 
@@ -160,7 +160,7 @@ def _verify(options: Mapping[str, object]) -> bool | str:
         return False
     path = options.get("ca_cert")
     if path and not os.path.exists(str(path)):
-        raise OptionError("vault.ca_cert: there is no such file or folder")
+        raise OptionError("vault.ca_cert: there is no such file or directory")
     if path and os.path.isfile(str(path)):
         _check_bundle(str(path))
     return str(path) if path else True
@@ -176,8 +176,8 @@ def _check_bundle(path: str) -> None:
         except FormatError as cause:
             raise OptionError(f"vault.ca_cert: {path}: {cause}") from cause
         raise OptionError(
-            f"vault.ca_cert: {path} has certificates, but is saved so that TLS does not read it (UTF-16, line ends of "
-            "a Mac, or indented); save it as UTF-8 with usual line ends"
+            f"vault.ca_cert: {path} has certificates in a form that the TLS library cannot read (UTF-16, CR line "
+            "endings, or indented); save it as UTF-8 with LF line endings and no indentation"
         ) from error
     except OSError:
         return  # who may not read it is told where the server is called

@@ -77,4 +77,4 @@ def _make_forbidden(path: str) -> Outcome:
 
 
 def _make_refusal(path: str, answer: Answer) -> VaultError:
-    return VaultError(f"readme: the server does not take {path}: {answer.status} {answer.errors}; run the task again")
+    return VaultError(f"readme: the server refuses {path}: {answer.status} {answer.errors}; run the task again")

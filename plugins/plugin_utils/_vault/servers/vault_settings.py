@@ -73,12 +73,14 @@ def run(task: ControllerTask) -> dict:
     server: Server = task.vault
     if server.options.mount.strip("/").split("/")[0] in _RESERVED:
         raise OptionError(
-            f"vault.mount: {server.options.mount[:100]!r} belongs to the server itself; name the secrets engine's path"
+            f"vault.mount: {server.options.mount[:100]!r} is reserved by the server; specify the secrets engine's path"
         )
     settings = [_check(item, server.options.mount) for item in task.params["settings"]]
     approle = task.params["secret_id_of"]
     if approle and not (_PATH.fullmatch(approle) and _APPROLE.fullmatch(approle)):
-        raise OptionError(f"secret_id_of: {approle[:100]!r} is no AppRole; name one like auth/approle/role/NAME")
+        raise OptionError(
+            f"secret_id_of: {approle[:100]!r} is not an AppRole; specify a path like auth/approle/role/NAME"
+        )
     rows, diff = [], []
     for setting in settings:
         existing = _read(server, setting)
@@ -111,7 +113,8 @@ def _measure_secret_id(server: Server, approle: str) -> int:
     seconds = int(made["secret_id_ttl"])
     if seconds and (seconds < wanted or not wanted):
         raise VaultError(
-            f"secret_id_of: a secret ID of {approle} is good for {seconds} seconds instead of {wanted or 'ever'}; "
+            f"secret_id_of: a secret ID of {approle} is valid for {seconds} seconds instead of "
+            f"{wanted or 'indefinitely'}; "
             "raise max_lease_ttl of the auth method (sys/mounts/auth/.../tune)"
         )
     return seconds
@@ -120,7 +123,9 @@ def _measure_secret_id(server: Server, approle: str) -> int:
 def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
     answer = server.request(method, path, data)
     if answer.status == 403:
-        raise VaultForbidden(f"secret_id_of: this credential may not use {path}; give an administrator's in vault")
+        raise VaultForbidden(
+            f"secret_id_of: this credential may not use {path}; specify an administrator's credential in vault"
+        )
     fields = answer.body.get("data")
     if answer.status not in (200, 204) or (answer.status == 200 and not isinstance(fields, Mapping)):
         raise VaultError(f"secret_id_of: the server does not answer {path}: {answer.status} {answer.errors}")
@@ -131,13 +136,13 @@ def _check(item: Mapping[str, Any], mount: str) -> Setting:
     path, data, secret = item["path"], item["data"], frozenset(item["secret"])
     if not _PATH.fullmatch(path) or not (path.startswith(_ALLOWED) or path == f"{mount}/config"):
         raise OptionError(
-            f"settings: {path[:100]!r} is out of reach; a path is below one of {', '.join(_ALLOWED)} or is "
+            f"settings: {path[:100]!r} is not allowed; a path must be below one of {', '.join(_ALLOWED)}, or be "
             f"{mount}/config (vault.mount)"
         )
     if _OPERATION.fullmatch(path):
         raise OptionError(
-            f"settings: {path[:100]!r} is out of reach; it makes, shows or ends tokens or credentials. Use the "
-            "server's own command line"
+            f"settings: {path[:100]!r} is not allowed, because it creates, reveals or revokes tokens or credentials. "
+            "Use the server's own command line"
         )
     absent = item["state"] == "absent"
     if absent and not _REMOVABLE.fullmatch(path):
@@ -189,7 +194,7 @@ def _list_differing(setting: Setting, existing: Mapping[str, Any] | None) -> lis
 def _write(server: Server, setting: Setting, existed: bool) -> None:
     if existed and _ENABLED.fullmatch(setting.path):
         raise VaultError(
-            f"settings: {setting.path} exists with other fields, and the server changes none of them; adapt the "
+            f"settings: {setting.path} exists with different fields, which the server cannot change; adapt the "
             "setting, or choose another path"
         )
     answer = (
@@ -204,8 +209,9 @@ def _write(server: Server, setting: Setting, existed: bool) -> None:
 def _explain_refusal(setting: Setting, answer: Answer, what: str) -> VaultError:
     if answer.status == 403:
         return VaultForbidden(
-            f"settings: this credential may not {what} {setting.path}; give an administrator's in vault, and check the "
-            "namespace: a policy for one has its paths behind its name (docs/how-to/production.md)"
+            f"settings: this credential may not {what} {setting.path}; specify an administrator's credential in "
+            "vault, and check the namespace: policy paths for a namespace must start with its name "
+            "(docs/how-to/production.md)"
         )
     errors = _SECRET if any(str(setting.data[name]) in answer.errors for name in setting.secret) else answer.errors
     kind = DeclarativeOnly if "declarative" in errors else VaultError

@@ -65,7 +65,7 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "private_key keys.usage": [
         *((text, Taken("key_transport")) for text in ("key-transport", "keyEncipherment")),
         ("Key Agreement", Taken("key_agreement")),
-        *((text, Refused("key_transport if it is RSA")) for text in ("encryption", '""')),
+        *((text, Refused("key_transport with RSA")) for text in ("encryption", '""')),
     ],
     "private_key keys.archive": [
         *((text, Taken("never")) for text in ("no", '"no"', "false", '"False"', "Never")),
@@ -125,7 +125,7 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
         ("007", Warned("7", "'7'")),
         ("12:30", Warned("750", "'750'")),
         ("no", Warned("False", "'False'")),
-        ("[anna]", Refused("one text")),
+        ("[anna]", Refused("must be a string")),
     ],
     "recovery_request key_owner": [('"anna "', Warned("anna ", "'anna '")), (NFD, Warned(NFD, "NFD"))],
     f"a key of {NFD} key_owner": [(NFD, Warned("asked for", "NFD")), (NFC, Refused(json.dumps(NFD)))],

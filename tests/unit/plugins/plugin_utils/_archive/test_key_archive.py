@@ -220,13 +220,13 @@ def test_a_log_that_lost_its_end_is_told_by_the_host_s_own_receipt(scene: story.
     host = scene.machine("mail1")
     scene.generate(host)
     scene.archive(host)
-    assert not any("receipts of this host" in text for text in scene.archive(host)["warnings"])
+    assert not any("this host's receipts" in text for text in scene.archive(host)["warnings"])
     with open_vault({"path": str(scene.vault_path)}) as vault:
         last = event_log.read_head(vault).number
     lose_from_vault(scene, paths.event(last))
     again = scene.archive(host)
     assert not again["changed"]
-    assert any(f"does not have (event {last})" in text for text in again["warnings"])
+    assert any(f"not in this vault's log (event {last})" in text for text in again["warnings"])
 
 
 def test_another_vault_is_told(scene: story.Scene) -> None:
@@ -240,7 +240,7 @@ def test_another_vault_is_told(scene: story.Scene) -> None:
     with open_vault({"path": str(scene.vault_path)}) as vault:
         for _number in range(last):
             event_log.append(vault, action="other", outcome="success", actor="a", host="b")
-    assert any("another vault" in text for text in scene.archive(host)["warnings"])
+    assert any("different vault" in text for text in scene.archive(host)["warnings"])
 
 
 def test_the_vault_is_asked_as_often_for_many_keys_as_for_few(scene: story.Scene, monkeypatch) -> None:

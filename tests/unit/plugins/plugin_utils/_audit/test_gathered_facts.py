@@ -54,18 +54,18 @@ def test_rows_that_are_no_facts_are_left_out_and_told(audit, rubbish):
 @pytest.mark.parametrize(
     "failed",
     [
-        {"failed": True, "msg": "what the host returned was altered", "results": []},
+        {"failed": True, "msg": "the host's reply was altered", "results": []},
         # What failed_when: false makes of it.
-        {"failed": False, "msg": "what the host returned was altered", "error_class": "RelayError", "results": []},
-        {"unreachable": True, "msg": "what the host returned was altered", "results": []},
+        {"failed": False, "msg": "the host's reply was altered", "error_class": "RelayError", "results": []},
+        {"unreachable": True, "msg": "the host's reply was altered", "results": []},
     ],
 )
 def test_a_failed_result_is_no_audit(audit, failed):
     result = audit({"web1": failed, "web2": made.Host()}, tokens={"web1": failed, "web2": failed})["audit"]
     findings = [(row["id"], row["host"], row["detail"]) for row in result["findings"]]
     assert findings == [
-        ("KL026", "web1", "What the host returned was altered"),
-        ("KL026", "web2", "Its tokens: what the host returned was altered"),
+        ("KL026", "web1", "The host's reply was altered"),
+        ("KL026", "web2", "Its tokens: the host's reply was altered"),
     ]
     assert result["summary"]["hosts_audited"] == 1
 

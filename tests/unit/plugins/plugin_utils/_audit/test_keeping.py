@@ -251,5 +251,5 @@ def test_what_was_gathered_is_given_or_read_from_the_hosts_variables() -> None:
     assert action._gather({"gathered": None, "gathered_as": "seen"}) == {"web1": {"results": []}, "web2": {}}
     assert action._gather({"gathered": {"web3": {}}, "gathered_as": None}) == {"web3": {}}
     for wrong in ({"gathered": None, "gathered_as": None}, {"gathered": {}, "gathered_as": "seen"}):
-        with pytest.raises(OptionError, match="give either it or gathered_as"):
+        with pytest.raises(OptionError, match="gathered_as: specify exactly one"):
             action._gather(wrong)

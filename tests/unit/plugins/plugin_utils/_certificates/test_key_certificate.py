@@ -272,7 +272,7 @@ def test_a_file_that_is_handed_over_is_used_up(case: Certified) -> None:
 def test_an_error_page_fails_only_its_own_key(case: Certified) -> None:
     handed = case.host.folder / "mail.pem.issued"
     handed.write_text("<html>pending</html>")
-    with pytest.raises(CertificateRefused, match=r"mail\.pem: it is no certificate"):
+    with pytest.raises(CertificateRefused, match=r"mail\.pem: it is not a readable certificate"):
         case.run(case.item("mail"), case.item("tls", issued=case.issue("tls")))
     assert not handed.exists() and case.read_pem("tls")
 
@@ -305,7 +305,7 @@ def test_a_certificate_that_has_ended_or_is_cut_off_is_replaced(case: Certified,
     place.write_text(case.issue("tls")[:300])
     assert case.run(case.item("tls", issued=case.issue("tls")))["changed"]
     place.write_text(signed_by_openssl(case.made, (case.host.folder / "tls.csr").read_text(), "-days", "-1"))
-    with pytest.raises(CertificateRefused, match="not now"):
+    with pytest.raises(CertificateRefused, match="not currently valid"):
         case.run(case.item("tls", issued=place.read_text()))
     assert case.run(case.item("tls", issued=case.issue("tls")))["changed"]
 

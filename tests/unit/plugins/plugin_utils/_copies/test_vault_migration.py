@@ -337,7 +337,7 @@ def test_a_vault_in_use_is_no_destination(source):
     destination = MemoryVault()
     archive(destination, 0)
     archive(destination, 50)
-    with pytest.raises(VaultsDiffer, match=r"another content|does not have"):
+    with pytest.raises(VaultsDiffer, match=r"different content|does not have"):
         migrate(source, Wrapped(destination, refuse_writes))
 
 

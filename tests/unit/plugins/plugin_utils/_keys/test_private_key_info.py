@@ -28,7 +28,7 @@ def test_more_rows_than_were_asked_for_are_left_out_and_told(name: str, most: in
     sent = {name: [{"row": number} for number in range(most + 5)], "searched": {"files": 3, "complete": True}}
     answer = _look(_ASKED, **sent, not_looked_at=["/x: no"])
     assert answer[name] == sent[name][:most] and answer["searched"] == {"files": 3, "complete": False}
-    left_out = f"5 more rows of {name}: left out, because of search.max_results"
+    left_out = f"5 more rows of {name} were omitted because of search.max_results"
     assert answer["not_looked_at"] == [left_out, "/x: no"]
 
 

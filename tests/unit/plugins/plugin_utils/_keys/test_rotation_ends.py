@@ -103,7 +103,7 @@ def test_the_way_back_by_hand_loses_nothing(rotated: Rotated) -> None:
     old, current = old_of(rotated, "tls"), folder / "tls.key"
     current.unlink()
     assert rotated.plan(keep="0d")["tls"]["state"] == "missing"
-    assert (retired(rotated, keep="0d"), f"{old} is an old one" in warnings(rotated)) == ([], True)
+    assert (retired(rotated, keep="0d"), f"its predecessor {old} is kept" in warnings(rotated)) == ([], True)
     assert not rotated.host.run("key_rotation", keys=[item], state="announced")["changed"]
     assert old.read_bytes() == rotated.made["tls"][0]
     current.write_bytes(old.read_bytes())  # and the old name stays as well
@@ -159,7 +159,7 @@ def test_the_certificate_of_a_destroyed_key_still_verifies(rotated: Rotated, tmp
 
 
 def test_no_moment_that_has_not_come(rotated: Rotated) -> None:
-    with pytest.raises(OptionError, match="has not come"):
+    with pytest.raises(OptionError, match="is in the future"):
         rotated.plan(before=times.write_time(times.now() + datetime.timedelta(minutes=5)))
     # Clocks differ a little: that is waited for, so that what is made now is not due again.
     soon = times.write_time(times.now() + datetime.timedelta(seconds=2))

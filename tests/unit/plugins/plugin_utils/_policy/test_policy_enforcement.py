@@ -66,7 +66,7 @@ def last_event(scene: story.Scene) -> tuple[str, str, str]:
 def test_a_key_that_breaks_a_rule_is_not_made(scene: story.Scene, options: dict, rules: dict, rule: str) -> None:
     host = scene.machine("mail1")
     policy = {"usages": {"signature": rules}}
-    with pytest.raises(PolicyRefused, match=rf"usages\.signature\.{rule}: .*source: the given policy"):
+    with pytest.raises(PolicyRefused, match=rf"usages\.signature\.{rule}: .*source: the unnamed policy"):
         host.run("private_key", keys=[key(host, key=str(host.folder / "good")), key(host, **options)], policy=policy)
     assert host.calls == [], "the host was not called"
     assert not list(host.folder.iterdir())
@@ -84,7 +84,7 @@ def test_every_violation_is_told_at_once(scene: story.Scene) -> None:
 
 def test_a_policy_with_mistakes_stops_before_the_host(scene: story.Scene) -> None:
     host = scene.machine("mail1")
-    with pytest.raises(PolicyError, match="none of default"):
+    with pytest.raises(PolicyError, match="not one of default"):
         host.run("private_key", keys=[key(host)], policy="nist")
     for module, options in (
         ("private_key", {"keys": [key(host)]}),

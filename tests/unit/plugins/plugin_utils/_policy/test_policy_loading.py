@@ -91,10 +91,10 @@ def test_a_policy_without_a_profile_has_its_own_rules_and_rule_1() -> None:
 def test_rules_of_a_document_without_a_name_are_not_the_profiles() -> None:
     policy = policy_loading.load_policy({"extends": "default", "all_usages": {"algorithms": ["rsa-4096"]}})
     (broken,) = policy_judge.judge_algorithm(policy, "signature", "ed25519")
-    assert broken.origin == broken.source == "the given policy, which has no name"
+    assert broken.origin == broken.source == "the unnamed policy"
     assert policy.name == "default, with rules of its own"
-    assert policy.origins == ("default", "the given policy, which has no name")
-    assert policy.rule_for("signature")["archive"].origin != "the given policy, which has no name"
+    assert policy.origins == ("default", "the unnamed policy")
+    assert policy.rule_for("signature")["archive"].origin != "the unnamed policy"
     sourced = policy_loading.load_policy(
         {"usages": {"signature": {"algorithms": ["rsa-4096"]}}, "source": "key policy, 4"}
     )

@@ -122,7 +122,7 @@ def test_what_was_handed_over_without_the_layer_goes_too(tmp_path):
     assert kill_destroyers(office, decision_id) > 2 and not office.destroy(decision_id)["changed"]
     assert office.count_handed() == 0 and office.audit() == ([], set())
     merged = office.controller.run("vault_merge", copy=str(copy))
-    assert merged["warnings"] == ["2 statements were left out: a decision has destroyed them in the vault"]
+    assert merged["warnings"] == ["2 statements were skipped: a decision has destroyed them in the vault"]
     assert office.count_handed() == 0 and office.audit() == ([], set())
     office.replace(2, "gina")
     recover(office, dora, office.scene.agents[2])

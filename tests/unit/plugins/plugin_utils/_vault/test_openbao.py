@@ -360,7 +360,7 @@ def test_a_standby_that_does_not_know_its_cluster_yet_is_asked_again():
     """It would take no notice of the newest state, which belongs to a cluster, and call a new object missing."""
     with ScriptedServer(in_turn((404, {"errors": []}))) as server:
         server.health = 200, {"sealed": False, "version": "2.7.0"}
-        with opened(server, timeout=1) as vault, pytest.raises(VaultUnavailable, match="know its cluster"):
+        with opened(server, timeout=1) as vault, pytest.raises(VaultUnavailable, match="joined its cluster"):
             vault.read(["events/1"])
         server.health = 200, {**server.health[1], "cluster_id": "late"}
         with opened(server) as vault:
