@@ -50,7 +50,8 @@ def request(ca: Made, name: str = "web") -> str:
 
 
 def sign(ca: Made, csr: str, **options: object) -> FlowResult:
-    return signed_certificates.run(HostTask({**options_of(ca), "requests": [csr], "days": 7, **options}))
+    params = {**options_of(ca), "requests": [csr], "days": 7, "on_refusal": "fail", **options}
+    return signed_certificates.run(HostTask(params))
 
 
 def issue(ca: Made, csr: str, **options: object) -> str:

@@ -30,7 +30,8 @@ SUB_CA = ("keyUsage=critical,keyCertSign,cRLSign", "basicConstraints=critical,CA
 def sign(made: Made, *requests: str, check_mode: bool = False, **options: object) -> list[dict]:
     params = {
         **{"key": str(made.key), "key_passphrase": None, "key_pin": None, "certificate": str(made.certificate)},
-        **{"requests": list(requests), "days": 7, "records": None, "crl_days": 30, "crl_url": None, **options},
+        **{"requests": list(requests), "days": 7, "records": None, "crl_days": 30, "crl_url": None},
+        **{"on_refusal": "fail", **options},
     }
     return signed_certificates.run(HostTask(params, check_mode)).results
 
