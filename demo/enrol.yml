@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Enrol three recovery agents, each with a folder and a passphrase of its own
+- name: Enrol three recovery agents, each with their own directory and passphrase
   hosts: localhost
   connection: local
   gather_facts: false

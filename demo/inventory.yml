@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Three "hosts" on this machine, each with a folder and a state of its own.
+# Three "hosts" on this machine, each with its own directory and state.
 # A fleet's inventory looks the same, with real hosts.
 all:
   vars:
     ansible_connection: local
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
-    # These "hosts" are this machine: without it, Ansible's own modules would leave files in the home folder.
+    # These "hosts" are this machine: without it, Ansible's own modules would leave files in the home directory.
     ansible_remote_tmp: "{{ demo_folder }}/tmp"
     demo_folder: "{{ lookup('ansible.builtin.env', 'KEYOPS_DEMO') }}"
     demo_host_folder: "{{ demo_folder }}/hosts/{{ inventory_hostname }}"

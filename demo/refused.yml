@@ -19,7 +19,7 @@
       register: attempt
       ignore_errors: true
 
-    - name: It must have been refused
+    - name: Check that it was refused
       ansible.builtin.assert:
         that: attempt is failed and 'Refused' in attempt.error_class
         quiet: true

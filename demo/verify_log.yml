@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Verify the event log against the heads that the hosts' receipts remember
+- name: Verify the event log against the heads in the hosts' receipts
   hosts: localhost
   connection: local
   gather_facts: false
@@ -34,7 +34,7 @@
           {{ heads }}
       register: log
 
-    - name: Show the story as the log tells it
+    - name: Show the events
       ansible.builtin.debug:
         msg: >-
           {{ log.events | map(attribute='action') | zip(log.events | map(attribute='outcome'))

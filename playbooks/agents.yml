@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Bring the archive in line with the inventory's recovery groups, and exchange letters with the agents (docs/reference/agents.md):
+# Apply the inventory's recovery groups to the archive, and exchange letters with the agents (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.agents
-# Repeat it whenever replies have arrived. It fails while somebody is awaited. No host is contacted.
-- name: Converge the recovery agents
+# Repeat it whenever replies have arrived. It fails while a reply is outstanding. No host is contacted.
+- name: Apply the recovery groups of the inventory
   hosts: localhost
   connection: local
   gather_facts: false
@@ -29,7 +29,7 @@
         expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
       register: __keyops_agents
 
-    - name: Show where things stand
+    - name: Show the progress
       ansible.builtin.debug:
         msg: "{{ __keyops_agents.lines }}"
 

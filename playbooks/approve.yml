@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Approve a request, on the agent's own machine:
+# Approve a recovery request, on the agent's own machine:
 #   ansible-playbook keyops.lifecycle.approve -e keyops_agent=anna -e keyops_request_id=... -e keyops_expected_owner=... -e @vault.yml
-# vault.yml has keyops_vault. An agent who reaches no vault names the file that came with the request instead,
-# -e keyops_request_file=/path/of/NAME.request, and sends back the file NAME.approval beside it.
-# The keys are those that the playbook enrol has made, unless keyops_agent_encryption_key, keyops_agent_signing_key and, for
-# keys that were archived from tokens, keyops_agent_wrapping_key name others. Keys on a smart card are pkcs11: URIs. An agent
-# that lets keys from tokens go into files says keyops_agent_allow_file: true.
-# Before it releases anything, the first eight characters of the request ID must be typed; without a terminal nobody
-# types them, and nothing is released. keyops_approve_without_asking: true is for tests.
+# vault.yml sets keyops_vault. An agent without access to the vault passes -e keyops_request_file=/path/to/NAME.request instead,
+# and sends back NAME.approval, which is written to the same directory.
+# The keys default to those that the playbook enrol generated. keyops_agent_encryption_key, keyops_agent_signing_key and, for keys
+# archived from tokens, keyops_agent_wrapping_key override them; keys on a smart card are pkcs11: URIs.
+# keyops_agent_allow_file: true allows keys from tokens to be recovered into files.
+# The agent confirms by typing the first eight characters of the request ID, so nothing is released without a terminal.
+# keyops_approve_without_asking: true is for tests.
 - name: Approve a recovery request
   hosts: localhost
   connection: local
@@ -27,7 +27,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to approve
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined or keyops_request_file is defined
@@ -35,11 +35,11 @@
           - keyops_expected_owner is defined
           - keyops_agent is defined
         fail_msg: >-
-          Needed are keyops_request_id and keyops_expected_owner as you got them, keyops_agent (your name in the
+          Set keyops_request_id and keyops_expected_owner (as the requester told you), keyops_agent (your name in the
           recovery group), and keyops_vault or keyops_request_file.
         quiet: true
 
-    - name: Verify the request, and release nothing yet
+    - name: Verify and preview the recovery request
       keyops.lifecycle.recovery_approval: &approval
         vault: "{{ {'backend': 'request_file', 'path': keyops_request_file} if keyops_request_file is defined else keyops_vault }}"
         request_id: "{{ keyops_request_id }}"
@@ -65,7 +65,7 @@
     - name: Ask whether to approve
       ansible.builtin.pause:
         prompt: |
-          The request is sound. It asks for {{ __keyops_looked_at.results | length }} key(s):
+          The recovery request is valid. It asks for {{ __keyops_looked_at.results | length }} key(s):
           {% for row in __keyops_looked_at.results %}
             {{ row.key_id }} ({{ row.usages | join(', ') if row.groups else 'NOT among those you can release' }})
           {% for from in row.places %}
@@ -84,12 +84,11 @@
       register: __keyops_answer
       when: not (keyops_approve_without_asking | default(false) | bool)
 
-    - name: See that the agent agreed
+    - name: Check the agent's confirmation
       ansible.builtin.assert:
         that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.request_id[:8]
         fail_msg: >-
-          Nothing was released: the first 8 characters of the request ID were not typed. Run it in a terminal, and type
-          them when you agree.
+          Nothing was released: the first 8 characters of the request ID were not typed. To approve, run the playbook in a terminal and type them.
         quiet: true
       when: not (keyops_approve_without_asking | default(false) | bool)
 
@@ -97,7 +96,7 @@
       keyops.lifecycle.recovery_approval: *approval
       register: __keyops_approval
 
-    - name: Say what was approved
+    - name: Show what was approved
       ansible.builtin.debug:
         msg: >-
           {{ keyops_agent }} {{ 'would approve' if ansible_check_mode else 'approved' }}

@@ -21,16 +21,16 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to approve
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_decision_id is defined
           - keyops_agent is defined
-        fail_msg: Needed are keyops_decision_id as you got it, keyops_vault and keyops_agent (your name in the recovery group).
+        fail_msg: Set keyops_decision_id (as the requester told you), keyops_vault and keyops_agent (your name in the recovery group).
         quiet: true
 
-    - name: Look at the decision, and sign nothing yet
+    - name: Preview the decision
       keyops.lifecycle.decision_approval: &approval
         vault: "{{ keyops_vault }}"
         decision_id: "{{ keyops_decision_id }}"
@@ -47,7 +47,7 @@
     - name: Ask whether to approve
       ansible.builtin.pause:
         prompt: |
-          {{ {'destroy': 'DESTROY for ever', 'lift_hold': 'LIFT all holds on', 'retire': 'DESTROY replaced shares of',
+          {{ {'destroy': 'PERMANENTLY DESTROY', 'lift_hold': 'RELEASE all holds on', 'retire': 'DESTROY replaced shares of',
               'protect': 'DESTROY shares without a post-quantum layer in'}[
              __keyops_looked_at.purpose] }} the archive of
           {{ __keyops_looked_at.key_count }} key(s):
@@ -55,7 +55,7 @@
             {{ owner.key_count }} of {{ owner.key_owner | truncate(200) }}
           {% endfor %}
           {% for agent in __keyops_looked_at.former_agents[:50] %}
-            {{ agent.key_count }} with old shares of {{ agent.name | truncate(200) }}, in whose place others are now
+            {{ agent.key_count }} with old shares of {{ agent.name | truncate(200) }}, who has been replaced
           {% endfor %}
           because:   {{ __keyops_looked_at.reason }}
           {% for hold in __keyops_looked_at.holds[:50] %}
@@ -67,19 +67,18 @@
       register: __keyops_answer
       when: not (keyops_approve_without_asking | default(false) | bool)
 
-    - name: See that the agent agreed
+    - name: Check the agent's confirmation
       ansible.builtin.assert:
         that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.decision_id[:8]
         fail_msg: >-
-          Nothing was approved: the first 8 characters of the decision ID were not typed. Run it in a terminal, and type them when
-          you agree.
+          Nothing was approved: the first 8 characters of the decision ID were not typed. To approve, run the playbook in a terminal and type them.
         quiet: true
       when: not (keyops_approve_without_asking | default(false) | bool)
 
     - name: Approve
       keyops.lifecycle.decision_approval: *approval
 
-    - name: Say what comes next
+    - name: Show the next step
       ansible.builtin.debug:
         msg: >-
           {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ __keyops_looked_at.purpose }}, for {{ __keyops_looked_at.key_count }} key(s) of

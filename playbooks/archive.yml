@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Archive the nonsigning keys that exist: ansible-playbook -i inventory keyops.lifecycle.archive
-- name: See that there is something to do
+- name: Check the inventory
   hosts: localhost
   connection: local
   gather_facts: false
@@ -22,10 +22,10 @@
       ansible.builtin.assert:
         that: __keyops_prepared | bool
         fail_msg: >-
-          No host has keyops_keys and keyops_recovery_groups. Define them beside the inventory (group_vars, host_vars).
+          No host has keyops_keys and keyops_recovery_groups. Define them in the inventory, or in its group_vars or host_vars.
         quiet: true
 
-    - name: Fail when no host is meant
+    - name: Fail when no host matches
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
 - name: Archive keys

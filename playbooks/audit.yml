@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Audit all hosts, report, and fail at a chosen severity: ansible-playbook -i inventory keyops.lifecycle.audit
-- name: See that there is a host to audit
+- name: Check that there is a host to audit
   hosts: localhost
   gather_facts: false
   tasks:
-    - name: Fail when no host is meant
+    - name: Fail when no host matches
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
 - name: Audit and report
@@ -26,7 +26,7 @@
       ansible.builtin.include_role:
         name: keyops.lifecycle.report
 
-    - name: Say what the audit found
+    - name: Show the findings
       ansible.builtin.debug:
         msg: "{{ __keyops_lines.splitlines() }}"
       vars:
@@ -40,10 +40,10 @@
           {% for row in audit.findings[:10] %}
           {{ row.severity }} {{ row.id }} {{ row.host or 'vault' }}:{{ row.place }}: {{ row.title }}
           {% endfor %}
-          {{ (total - 10) ~ ' more are in the report.' if total > 10 else '' }}
+          {{ (total - 10) ~ ' more finding(s) are in the report.' if total > 10 else '' }}
       run_once: true
 
-    - name: Fail where the fleet does not pass
+    - name: Fail if a finding reaches keyops_audit_fail_at
       ansible.builtin.include_role:
         name: keyops.lifecycle.audit
         tasks_from: verdict.yml

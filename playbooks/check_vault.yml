@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# See that the inventory's vault opens with the credential at hand, and change nothing:
+# Check that the inventory's vault can be read with the current credential. Nothing is changed:
 #   ansible-playbook -i inventory keyops.lifecycle.check_vault
-# The role schedule tries each job with it. A vault that was never made counts as an empty one with --check.
-- name: See that the vault opens
+# The role schedule uses it to test each job. With --check, a vault that does not exist yet counts as empty.
+- name: Check access to the vault
   hosts: all:localhost
   gather_facts: false
   vars:
@@ -20,7 +20,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: Look for a key that no vault has
+    - name: Test read access with a dummy key ID
       keyops.lifecycle.key_archive_info:
         vault: "{{ __keyops_known_vaults | first }}"
         keys:
@@ -28,7 +28,7 @@
       run_once: true
       when: __keyops_known_vaults | length > 0
 
-    - name: Say what was checked
+    - name: Show the result
       ansible.builtin.debug:
         msg: "{{ 'The vault can be read with this credential.' if __keyops_known_vaults else 'No host has keyops_vault, so nothing was checked.' }}"
       run_once: true

@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Put the successors of a leaving agent into its place in all records:
+# Replace a departing agent with their successor in all archive records:
 #   ansible-playbook -i inventory keyops.lifecycle.complete_handover -e keyops_agent=anna
-# Or put the new agents of a recovery group into all records, when its new shares are proven. With --check it shows the group ID:
+# Or record the new agents of a recovery group, once its new shares are verified. With --check it shows the group ID:
 #   ansible-playbook -i inventory keyops.lifecycle.complete_handover -e keyops_group=office
-# The hosts' keyops_recovery_groups have the successor, or the new agents, already. A vault server wants the credential of the duty migrator.
+# keyops_recovery_groups must already list the successor or the new agents. A vault server requires the duty migrator.
 - name: Complete a handover
   hosts: localhost
   connection: local
@@ -22,18 +22,18 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known who leaves
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_recovery_groups | length > 0
           - keyops_agent is defined or keyops_group is defined
         fail_msg: >-
-          Needed are keyops_vault, a host with keyops_recovery_groups (and the successor in them), and keyops_agent (the
-          leaving agent's name), or keyops_group (the name of a group that has got new shares).
+          Set keyops_vault, keyops_recovery_groups (with the successor) for at least one host, and either keyops_agent (the departing agent)
+          or keyops_group (a group that has new shares).
         quiet: true
 
-    - name: Put the successors into the records
+    - name: Update the agents in the archive records
       keyops.lifecycle.handover_completion:
         vault: "{{ keyops_vault }}"
         agent: "{{ omit if keyops_group is defined else keyops_agent }}"
@@ -47,19 +47,19 @@
         msg: "{{ __keyops_completed.summary }}"
       when: __keyops_completed.summary | length > 0
 
-    - name: Say what it means
+    - name: Show the result
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_count ~ ' record(s) ' ~ ('would have ' if ansible_check_mode else 'have ') ~ __keyops_new
-             ~ '. This takes nothing back: old shares and an old copy of the vault still open what they '
-             ~ 'opened before.' if __keyops_count | int > 0
+             ~ '. Access is not revoked: the old shares in an old copy of the vault can still recover '
+             ~ 'these keys.' if __keyops_count | int > 0
              else 'Nothing was completed.' if __keyops_completed.results
              else 'There was nothing left to do: all records have ' ~ __keyops_new ~ '.'
           }}{{ ' Rotate the keys of ' ~ __keyops_owners | join(', ') ~ ' to protect new data.' if __keyops_owners else ''
           }}{{ ' The group ID is ' ~ __keyops_completed.group_id ~ '.' if keyops_group is defined else '' }}
       vars:
         __keyops_count: "{{ __keyops_completed.results | selectattr('state', 'equalto', 'completed') | length }}"
-        __keyops_new: "{{ 'the new agents of ' ~ keyops_group if keyops_group is defined else 'the successor in the place of ' ~ keyops_agent }}"
+        __keyops_new: "{{ 'the new agents of ' ~ keyops_group if keyops_group is defined else 'the successor of ' ~ keyops_agent }}"
         __keyops_owners: "{{ __keyops_completed.results | selectattr('changed') | map(attribute='key_owner') | unique | sort }}"
 
     - name: Warn of mistakes in the inventory

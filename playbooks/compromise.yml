@@ -4,7 +4,7 @@
 ---
 # Ban stolen keys, replace every copy, revoke their certificates, and report (docs/how-to/stolen-key.md):
 #   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
-# Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is for good: run it with --check first.
+# Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is permanent: run it with --check first.
 # Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
 - name: Ban the keys
   hosts: localhost
@@ -17,15 +17,15 @@
         strict: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what is compromised, and why
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_reason is defined
           - keyops_compromised_keys is defined or keyops_compromised_certificate is defined or keyops_compromised_host is defined
-        fail_msg: Needed are keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host.
+        fail_msg: Set keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host.
         quiet: true
 
-    - name: Fail when no host is meant
+    - name: Fail when no host matches
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
     - name: Ban
@@ -53,14 +53,14 @@
   vars:
     __keyops_stolen: "{{ hostvars.localhost.__keyops_compromise.key_ids }}"
   tasks:
-    - name: Refuse a limit that leaves out the controller
+    - name: Reject a limit that excludes the controller
       ansible.builtin.assert:
         that: hostvars.localhost.__keyops_compromise is defined
-        fail_msg: Nothing was banned, because --limit leaves out localhost. Add localhost to it.
+        fail_msg: Nothing was banned, because --limit excludes localhost. Add localhost to --limit.
         quiet: true
       run_once: true
 
-    - name: Work on the hosts that are believed
+    - name: Process the trusted hosts
       when: inventory_hostname in hostvars.localhost.__keyops_compromise.fleet
       block:
         - name: Find the copies
@@ -92,7 +92,7 @@
         strict: true
       when: keyops_strict | default(false) | bool
 
-    - name: See what can be revoked
+    - name: List the certificates to revoke
       ansible.builtin.import_tasks: tasks/compromise_step.yml
       vars:
         __keyops_step: revoke
@@ -116,7 +116,7 @@
       keyops.lifecycle.inventory_check:
       when: not (keyops_strict | default(false) | bool)
 
-    - name: Fail while anything is left
+    - name: Fail if work remains
       ansible.builtin.fail:
         msg: "{{ __keyops_compromise.left | join(' ') }}"
       when: __keyops_compromise.left | length > 0 and not ansible_check_mode

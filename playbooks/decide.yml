@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Ask the agents of archived keys to destroy them, or to lift a hold; carry out what they have decided (docs/reference/retention.md):
+# Request a decision to destroy archived keys or release a hold, or carry out an approved decision (docs/reference/retention.md):
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_key_owner=... -e 'keyops_reason="..."'
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_decision_id=...
-- name: Ask for a decision, or carry it out
+- name: Request a decision, or carry it out
   hosts: localhost
   connection: local
   gather_facts: false
@@ -21,7 +21,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to decide
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
@@ -31,12 +31,12 @@
             and keyops_decision_certificate is defined
             and (keyops_decision_keys is defined or keyops_key_owner is defined or keyops_purpose == 'protect'))
         fail_msg: >-
-          Needed are keyops_vault and keyops_purpose (destroy, lift_hold or protect). To ask: keyops_reason, keyops_key_owner or
-          keyops_decision_keys (key IDs), and keyops_decision_key and keyops_decision_certificate, files that sign the question. To
-          carry it out: keyops_decision_id.
+          Set keyops_vault and keyops_purpose (destroy, lift_hold or protect). To request a decision, also set keyops_reason,
+          keyops_key_owner or keyops_decision_keys (key IDs), and keyops_decision_key and keyops_decision_certificate (the files that sign
+          it). To carry it out, set keyops_decision_id.
         quiet: true
 
-    - name: Ask the agents
+    - name: Request the decision
       keyops.lifecycle.decision_request:
         vault: "{{ keyops_vault }}"
         purpose: "{{ keyops_purpose }}"
@@ -51,7 +51,7 @@
       register: __keyops_decision
       when: keyops_decision_id is not defined
 
-    - name: Say what to tell the agents
+    - name: Show what to tell the agents
       ansible.builtin.debug:
         msg: >-
           Decision ID: {{ __keyops_decision.decision_id | default('(none in check mode)', true) }}, about {{ __keyops_decision.key_count }} key(s) of
@@ -72,7 +72,7 @@
       register: __keyops_destruction
       when: keyops_decision_id is defined and keyops_purpose in ['destroy', 'protect']
 
-    - name: Lift the holds
+    - name: Release the holds
       keyops.lifecycle.key_hold:
         vault: "{{ keyops_vault }}"
         state: absent
@@ -101,7 +101,7 @@
       ansible.builtin.fail:
         msg: >-
           {% for state, rows in __keyops_left | groupby('state') %}{{ rows | length }} key(s) {{ state }}: {{ __keyops_remedies[state] }}. {% endfor -%}
-          {{ ('Awaited: ' ~ __keyops_awaited[:5] | join('; ') ~ '.') if __keyops_awaited else '' }}
+          {{ ('Waiting for: ' ~ __keyops_awaited[:5] | join('; ') ~ '.') if __keyops_awaited else '' }}
       vars:
         __keyops_awaited: "{{ __keyops_left | map(attribute='missing') | select | unique }}"
         __keyops_remedies:
@@ -109,7 +109,7 @@
           held: have the holds released (keyops_purpose=lift_hold), and ask for a new decision
           archived anew: ask for a new decision
           expired: ask for a new decision
-          not protected: if nobody is awaited, run protect and ask for a new decision, or rotate these keys (docs/reference/agents.md)
+          not protected: if no agent's step is pending, run protect and ask for a new decision, or rotate these keys (docs/reference/agents.md)
       when:
         - __keyops_destruction is not skipped
         - __keyops_left | length > 0

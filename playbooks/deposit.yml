@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Write a deposit for an escrow agency, or keep its receipt (docs/reference/escrow.md):
+# Write a deposit for an escrow agency, or store its receipt (docs/reference/escrow.md):
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_group=notary -e keyops_deposit_file=... -e keyops_deposit_key=...
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_receipt=... -e keyops_deposit_receipt_certificate=...
 - name: Deposit keys with an escrow agency
@@ -17,7 +17,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to do
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
@@ -25,8 +25,8 @@
             (keyops_deposit_group is defined and keyops_deposit_file is defined and keyops_deposit_key is defined)
             or (keyops_deposit_receipt is defined and keyops_deposit_receipt_certificate is defined)
         fail_msg: >-
-          Needed are keyops_vault and, to write a deposit, keyops_deposit_group, keyops_deposit_file and keyops_deposit_key; to
-          keep a receipt, keyops_deposit_receipt and keyops_deposit_receipt_certificate.
+          Set keyops_vault. To write a deposit, also set keyops_deposit_group, keyops_deposit_file and keyops_deposit_key; to store a
+          receipt, keyops_deposit_receipt and keyops_deposit_receipt_certificate.
         quiet: true
 
     - name: Write the deposit
@@ -40,14 +40,14 @@
       register: __keyops_written
       when: keyops_deposit_file is defined
 
-    - name: Say what was written
+    - name: Show what was written
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_written.dest }} {{ ('would be written' if ansible_check_mode else 'was written') if __keyops_written is changed else 'is up to date' }},
           with {{ __keyops_written.key_count }} key(s). The agency verifies it with the playbook verify_deposit, and returns a receipt.
       when: keyops_deposit_file is defined
 
-    - name: Keep the receipt
+    - name: Store the receipt
       keyops.lifecycle.deposit_receipt:
         vault: "{{ keyops_vault }}"
         receipt: "{{ keyops_deposit_receipt }}"
@@ -56,7 +56,7 @@
       register: __keyops_received
       when: keyops_deposit_receipt is defined
 
-    - name: Say what the agency does not have yet
+    - name: Show what the agency does not have yet
       ansible.builtin.debug:
         msg: >-
           The agency has the deposit of {{ __keyops_received.deposited }}, with {{ __keyops_received.key_count }} key(s). Archived or changed since:
@@ -71,8 +71,8 @@
     - name: Fail if the agency cannot use the deposit
       ansible.builtin.fail:
         msg: >-
-          Today's escrow agents cannot decrypt {{ __keyops_unusable | length }} key(s) of this deposit, such as
-          {{ __keyops_unusable[0].host }}:{{ __keyops_unusable[0].key }}. Complete the handover in their group if it is still open
+          The current escrow agents cannot decrypt {{ __keyops_unusable | length }} key(s) of this deposit, such as
+          {{ __keyops_unusable[0].host }}:{{ __keyops_unusable[0].key }}. Complete the handover in their group if it is unfinished
           (docs/reference/agents.md), then write a new deposit and store its receipt.
       vars:
         __keyops_unusable: >-

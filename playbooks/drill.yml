@@ -4,14 +4,14 @@
 ---
 # Practise a recovery with a test key and the real agents (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.drill -e keyops_host=mail1
-# The first run generates a key on the host, archives it, removes it, and asks for it. When the agents have approved
-# (keyops.lifecycle.approve), the same command puts it back, says how long that took, and removes it. No other key is touched.
-- name: See which host it is about
+# The first run generates a key on the host, archives it, deletes it, and requests its recovery. When the agents have approved,
+# the same command recovers the key, reports how long that took, and removes it. No other key is touched.
+- name: Check the host name
   hosts: localhost
   connection: local
   gather_facts: false
   tasks:
-    - name: Fail when no host is named, or an unknown one
+    - name: Require a known host in keyops_host
       ansible.builtin.import_tasks: tasks/known_host.yml
 
 - name: Practise a recovery
@@ -32,25 +32,25 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that the vault and the agents are known
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_recovery_groups is defined
-        fail_msg: Needed are keyops_vault and keyops_recovery_groups.
+        fail_msg: Set keyops_vault and keyops_recovery_groups.
         quiet: true
 
-    - name: Look how far the drill is
+    - name: Read the state of the drill
       keyops.lifecycle.lost_key_info: &look
         vault: "{{ keyops_vault }}"
         places: ["{{ __keyops_drill_key }}"]
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_before
 
-    - name: Lose a test key
+    - name: Simulate the loss of a test key
       when: __keyops_drill.state != 'lost'
       block:
-        - name: Make the folder
+        - name: Create the directory
           ansible.builtin.file:
             path: "{{ __keyops_drill_key | dirname }}"
             state: directory
@@ -71,19 +71,19 @@
             minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
             state_dir: "{{ keyops_state_dir | default(omit) }}"
 
-        - name: Lose it
+        - name: Delete the key file
           ansible.builtin.file:
             path: "{{ __keyops_drill_key }}"
             state: absent
 
-    - name: Ask for it
+    - name: Request the recovery of the test key
       ansible.builtin.include_role:
         name: keyops.lifecycle.recovery
         tasks_from: request.yml
       # In check mode nothing was archived that could be asked for.
       when: (__keyops_drill_requests | length == 0 if __keyops_drill.state == 'lost' else not ansible_check_mode)
 
-    - name: Put it back
+    - name: Complete the drill
       when: __keyops_drill.state == 'lost' and __keyops_drill_requests | length > 0
       block:
         - name: Recover the test key
@@ -95,28 +95,28 @@
             state_dir: "{{ keyops_state_dir | default(omit) }}"
           register: __keyops_recovery
 
-        - name: Look at it
+        - name: Inspect the recovered key
           keyops.lifecycle.lost_key_info: *look
           register: __keyops_after
 
-        - name: See that it is whole
+        - name: Verify the recovered key
           ansible.builtin.assert:
             that: __keyops_after.results[0].state == 'sound'
-            fail_msg: "The test key did not come back whole: {{ __keyops_drill_key }} is {{ __keyops_after.results[0].state }}."
+            fail_msg: "The test key was not recovered intact: {{ __keyops_drill_key }} is {{ __keyops_after.results[0].state }}."
             quiet: true
           when: not ansible_check_mode
 
-        - name: Remove it
+        - name: Remove the test key
           keyops.lifecycle.private_key:
             vault: "{{ keyops_vault }}"
             keys: [{key: "{{ __keyops_drill_key }}", usage: key_agreement, state: absent}]
             state_dir: "{{ keyops_state_dir | default(omit) }}"
 
-        - name: Say how it went
+        - name: Show the result
           when: not ansible_check_mode
           ansible.builtin.debug:
             msg: >-
-              The drill has succeeded: a key that was lost {{ __keyops_drill.last_archived }} came back whole
+              The drill has succeeded: a key that was lost at {{ __keyops_drill.last_archived }} was recovered at
               {{ '%Y-%m-%dT%H:%M:%SZ' | strftime(utc=true) }}, within {{ __keyops_minutes }} minute(s).
           vars:
             __keyops_minutes: >-

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Become a recovery agent, on your own machine: ansible-playbook keyops.lifecycle.enrol -e keyops_agent=anna
-# It makes your keys and certificates below ~/keyops/anna (keyops_agent_dir), and agent.yml for the administrators.
+# It generates your keys and certificates in ~/keyops/anna (keyops_agent_dir), and writes agent.yml for the officer.
 - name: Enrol a recovery agent
   hosts: localhost
   connection: local
@@ -17,10 +17,10 @@
       private: true
       confirm: true
   tasks:
-    - name: See that it is known who enrols
+    - name: Check the required variables
       ansible.builtin.assert:
         that: keyops_agent is defined
-        fail_msg: Say your name as it is to stand in the recovery group, -e keyops_agent=...
+        fail_msg: Give your name in the recovery group with -e keyops_agent=NAME.
         quiet: true
 
     # So that whoever enrols again, for a new certificate, does not get other keys.
@@ -41,11 +41,11 @@
           {% for row in keyops_agent_certified.results %}{{ row.path | basename }}:
           {{ 'kept' if not row.changed else 'would be issued' if ansible_check_mode else 'issued' }}{{ '.' if loop.last else '; ' }}{% endfor %}
 
-    - name: Say what to hand over
+    - name: Show what to send to the officer
       ansible.builtin.debug:
         msg: >-
-          Hand {{ keyops_agent_dir }}/agent.yml to the fleet's administrators. It is public, but they compare it with you by
-          another way: your agent ID is {{ __keyops_enrolled_id }}. Keep the rest of the folder, and your passphrase, to yourself.
+          Send {{ keyops_agent_dir }}/agent.yml to the officer. It is public; confirm by telephone or in person that your agent ID is {{
+          __keyops_enrolled_id }}. Keep the other files and your passphrase secret.
       when: not (ansible_check_mode and keyops_agent_certified is changed)
       vars:
         __keyops_enrolled_id: >-

@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Hand the shares of a leaving agent to its successor, on the leaving agent's own machine:
+# Hand the shares of a departing agent over to their successor, on the departing agent's own machine:
 #   ansible-playbook keyops.lifecycle.hand_over -e @anna-approve.yml -e keyops_successor_file=berta.yml
 # berta.yml is the agent.yml that enrol has written for the successor (docs/reference/agents.md).
-- name: Hand an agent's shares to its successor
+- name: Hand an agent's shares over to their successor
   hosts: localhost
   connection: local
   gather_facts: false
@@ -22,18 +22,18 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known who hands over to whom
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_agent is defined
           - keyops_successor_file is defined
         fail_msg: >-
-          Needed are keyops_vault, keyops_agent (your name in the recovery group), and keyops_successor_file (the agent.yml
+          Set keyops_vault, keyops_agent (your name in the recovery group), and keyops_successor_file (the agent.yml
           of your successor).
         quiet: true
 
-    - name: Look at the shares, and hand over nothing yet
+    - name: Preview the handover
       keyops.lifecycle.share_handover: &handover
         vault: "{{ keyops_vault }}"
         agent: "{{ keyops_agent }}"
@@ -59,18 +59,18 @@
       ansible.builtin.pause:
         prompt: |
           {{ __keyops_looked_at.results | selectattr('changed') | length }} share(s) would go to {{ __keyops_looked_at.successor }}:
-          who has them can help to open these keys in your place.
+          whoever holds them can approve the recovery of these keys instead of you.
           Ask your successor for the agent ID, in person. Type its first 8 characters to hand over, anything else to refuse
       register: __keyops_answer
       when: &asked >-
         __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
 
-    - name: See that the agent agreed
+    - name: Check the agent's confirmation
       ansible.builtin.assert:
         that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
         fail_msg: >-
-          Nothing was handed over: that is not how the agent ID of this successor begins. Run it in a terminal; if the
-          successor told you these characters, the file has somebody else's certificates.
+          Nothing was handed over: the input does not match the successor's agent ID. Run the playbook in a terminal. If the successor told
+          you these characters, keyops_successor_file has somebody else's certificates.
         quiet: true
       when: *asked
 
@@ -83,7 +83,7 @@
         msg: "{{ __keyops_handover.summary }}"
       when: __keyops_handover.summary | length > 0
 
-    - name: Say what comes next
+    - name: Show the next step
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_handover.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}

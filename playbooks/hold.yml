@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Keep archived keys from being destroyed (docs/reference/retention.md):
+# Place a legal hold, which prevents the destruction of archived keys (docs/reference/retention.md):
 #   ansible-playbook -i inventory keyops.lifecycle.hold -e keyops_key_owner=alice@example.com -e 'keyops_reason="lawsuit 12 O 345/26"'
 - name: Hold archived keys
   hosts: localhost
@@ -16,13 +16,13 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to hold
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_reason is defined
           - keyops_key_owner is defined or keyops_decision_keys is defined
-        fail_msg: Needed are keyops_vault, keyops_reason, and keyops_key_owner or keyops_decision_keys (key IDs).
+        fail_msg: Set keyops_vault, keyops_reason, and keyops_key_owner or keyops_decision_keys (key IDs).
         quiet: true
 
     - name: Place the holds
@@ -37,11 +37,11 @@
       ansible.builtin.debug:
         msg: "{{ __keyops_held.summary }}"
 
-    - name: Say what is held
+    - name: Count the held keys
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_held.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }} held,
-          {{ __keyops_held.results | selectattr('changed') | length }} of them newly,
+          {{ __keyops_held.results | selectattr('changed') | length }} of them by this run,
           because: {{ keyops_reason }}
 
     - name: Warn of mistakes in the inventory

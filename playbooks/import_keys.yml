@@ -5,12 +5,12 @@
 # Archive the encryption keys in a directory of PKCS#12 files (docs/reference/windows.md). Try it with --check first:
 #   ansible-playbook -i inventory keyops.lifecycle.import_keys -e keyops_host=office1 \
 #     -e keyops_import_dir=/srv/old-archive -e keyops_import_list=/root/passwords.csv
-- name: See which host it is about
+- name: Check the host name
   hosts: localhost
   connection: local
   gather_facts: false
   tasks:
-    - name: Fail when no host is named, or an unknown one
+    - name: Require a known host in keyops_host
       ansible.builtin.import_tasks: tasks/known_host.yml
 
 - name: Import keys

@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Issue people's smart cards on the enrolment station: ansible-playbook -i inventory keyops.lifecycle.issue_cards
-# The encryption key is made on the station, archived and certified; the card makes the signing key (keyops_keys). Then the
-# encryption key goes into the card (keyops_exports), and both certificates.
-- name: Make, archive and certify the keys
+# The encryption key is generated on the station, archived and certified; the card generates the signing key (keyops_keys).
+# The encryption key (keyops_exports) and both certificates are then imported into the card.
+- name: Generate, archive and certify the keys
   ansible.builtin.import_playbook: provision.yml
 
-- name: Bring them into the cards
+- name: Import the keys into the cards
   ansible.builtin.import_playbook: deliver.yml

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Lift the freezes of an archived key, on the agent's own machine:
+# Approve unfreezing an archived key, on the agent's own machine:
 #   ansible-playbook keyops.lifecycle.lift -e keyops_key_id=... -e keyops_freeze_id=... -e 'keyops_reason="..."' -e @agent.yml
 # agent.yml has keyops_vault and keyops_agent, and names the keys as for the playbook approve. Before anything is
 # signed, the first eight characters of the freeze ID must be typed. keyops_lift_without_asking: true is for tests.
-- name: Lift the freezes of a key
+- name: Approve unfreezing a key
   hosts: localhost
   connection: local
   gather_facts: false
@@ -22,7 +22,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to lift
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
@@ -31,11 +31,11 @@
           - keyops_reason is defined
           - keyops_agent is defined
         fail_msg: >-
-          Needed are keyops_key_id and keyops_freeze_id as you got them, keyops_reason, keyops_vault and keyops_agent
+          Set keyops_key_id and keyops_freeze_id (as you were told them), keyops_reason, keyops_vault and keyops_agent
           (your name in the recovery group).
         quiet: true
 
-    - name: Look at the freezes, and sign nothing yet
+    - name: Preview the freezes
       keyops.lifecycle.freeze_lift: &lift
         vault: "{{ keyops_vault }}"
         key_id: "{{ keyops_key_id }}"
@@ -49,7 +49,7 @@
       register: __keyops_looked_at
       changed_when: false
 
-    - name: Ask whether to lift
+    - name: Ask whether to unfreeze
       ansible.builtin.pause:
         prompt: |
           {% set row = __keyops_looked_at.results[0] %}
@@ -60,29 +60,28 @@
               {{ evidence | truncate(300) }}
           {% endfor %}
           {% endfor %}
-          It is to be lifted because: {{ keyops_reason }}
-          Type the first 8 characters of the freeze ID to sign that, anything else to refuse
+          Reason for unfreezing: {{ keyops_reason }}
+          Type the first 8 characters of the freeze ID to approve, anything else to refuse
       register: __keyops_answer
       when: not (keyops_lift_without_asking | default(false) | bool)
 
-    - name: See that the agent agreed
+    - name: Check the agent's confirmation
       ansible.builtin.assert:
         that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.results[0].freeze_id[:8]
         fail_msg: >-
-          Nothing was signed: the first 8 characters of the freeze ID were not typed. Run it in a terminal, and type them
-          when you agree.
+          Nothing was signed: the first 8 characters of the freeze ID were not typed. To approve, run the playbook in a terminal and type them.
         quiet: true
       when: not (keyops_lift_without_asking | default(false) | bool)
 
-    - name: Sign the lift
+    - name: Sign the unfreeze approval
       keyops.lifecycle.freeze_lift: *lift
       register: __keyops_lift
 
-    - name: Say how far it is
+    - name: Show whether the key is unfrozen
       ansible.builtin.debug:
         msg: >-
-          {{ keyops_agent }} has lifted the freezes of key {{ __keyops_lift.results[0].key_id }}. They
-          {{ 'are lifted' if __keyops_lift.results[0].lifted_for else 'still hold: more agents of one group must sign' }}.
+          {{ keyops_agent }} has approved unfreezing key {{ __keyops_lift.results[0].key_id }}. The key
+          {{ 'is unfrozen' if __keyops_lift.results[0].lifted_for else 'is still frozen: more agents of one group must approve' }}.
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

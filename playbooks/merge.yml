@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Take over what agents have signed in a copy of the vault (docs/reference/agents.md):
+# Merge the statements that agents have signed in a copy of the vault (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.merge -e keyops_vault_copy=/srv/keyops/returned.db
-- name: Take over what agents have signed
+- name: Merge the statements that agents have signed
   hosts: localhost
   connection: local
   gather_facts: false
@@ -18,15 +18,15 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what comes from where
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_vault_copy is defined or keyops_accept_rollback is defined
-        fail_msg: Needed are keyops_vault and keyops_vault_copy, the file that an agent has sent back, or keyops_accept_rollback.
+        fail_msg: Set keyops_vault, and either keyops_vault_copy (the file that an agent has sent back) or keyops_accept_rollback.
         quiet: true
 
-    - name: Take over what agents have signed in the copy
+    - name: Merge the signed statements from the copy
       keyops.lifecycle.vault_merge:
         vault: "{{ keyops_vault }}"
         copy: "{{ keyops_vault_copy | default(omit) }}"
@@ -40,7 +40,7 @@
         msg: "{{ __keyops_merged.summary }}"
       when: __keyops_merged.summary | length > 0
 
-    - name: Say whose statements are new
+    - name: Show whose statements are new
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }}

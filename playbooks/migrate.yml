@@ -4,9 +4,9 @@
 ---
 # Move a vault with everything in it to another one, for example from a file to a cluster, or back:
 #   ansible-playbook keyops.lifecycle.migrate -e @migrate.yml
-# migrate.yml has keyops_migrate_source and keyops_migrate_destination; each has the members of keyops_vault. Stop all
+# migrate.yml sets keyops_migrate_source and keyops_migrate_destination, each with the options of keyops_vault. Stop all
 # plays, timers and agents that use the source first; then change keyops_vault everywhere. --check counts what would be
-# copied. A killed run is run again.
+# copied. An interrupted run can be repeated.
 - name: Migrate a vault
   hosts: localhost
   connection: local
@@ -18,7 +18,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known from where to where
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_migrate_source is defined
@@ -26,17 +26,17 @@
           - keyops_migrate_destination is defined
           - keyops_migrate_destination is mapping
         fail_msg: >-
-          Needed are keyops_migrate_source and keyops_migrate_destination, each with the members of keyops_vault, such
+          Set keyops_migrate_source and keyops_migrate_destination, each with the options of keyops_vault, such
           as {backend: sqlite, path: /srv/keyops/vault.db}.
         quiet: true
 
-    - name: Copy everything, compare it, and let the log go on there
+    - name: Copy and verify all objects, and continue the log in the destination
       keyops.lifecycle.vault_migration:
         source: "{{ keyops_migrate_source }}"
         destination: "{{ keyops_migrate_destination }}"
       register: __keyops_migration
 
-    - name: Say what was copied
+    - name: Show what was copied
       ansible.builtin.debug:
         msg: "{{ __keyops_lines.splitlines() }}"
       vars:

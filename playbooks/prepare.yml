@@ -3,12 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Install on the hosts what the modules need, once: ansible-playbook -i inventory keyops.lifecycle.prepare
-- name: See that there is a host to prepare
+- name: Check that there is a host to prepare
   hosts: localhost
   connection: local
   gather_facts: false
   tasks:
-    - name: Fail when no host is meant
+    - name: Fail when no host matches
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
 - name: Prepare the hosts

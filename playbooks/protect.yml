@@ -3,9 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Put the post-quantum layer around shares that are in the vault without it:
+# Add the post-quantum layer to the shares in the vault that lack it:
 #   ansible-playbook -i inventory keyops.lifecycle.protect
-# The hosts' keyops_recovery_groups have the agents' post_quantum_certificate. A vault server wants the credential of the duty migrator.
+# Each agent in keyops_recovery_groups needs a post_quantum_certificate. A vault server requires the duty migrator.
 - name: Protect the archive against quantum computers
   hosts: localhost
   connection: local
@@ -20,12 +20,12 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that there is something to protect
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_recovery_groups | length > 0
-        fail_msg: Needed are keyops_vault, and a host with keyops_recovery_groups.
+        fail_msg: Set keyops_vault, and keyops_recovery_groups for at least one host.
         quiet: true
 
     - name: Add the missing layers
@@ -35,13 +35,13 @@
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: __keyops_protection
 
-    - name: Say what is left
+    - name: Show how many keys are still unprotected
       ansible.builtin.debug:
         msg: >-
-          {{ __keyops_protection.results | map(attribute='added') | sum }} share(s) have got their layer. {{ __keyops_protection.unprotected }} of
+          {{ __keyops_protection.results | map(attribute='added') | sum }} share(s) received the post-quantum layer. {{ __keyops_protection.unprotected }} of
           {{ __keyops_protection.key_count }} key(s) are not protected yet{{ __keyops_next if __keyops_protection.unprotected else '.' }}
       vars:
-        __keyops_next: ": their shares without the layer are still there. Have the agents decide to destroy these (docs/reference/agents.md)."
+        __keyops_next: ": the vault still has their shares without the layer. Request a decision to destroy those (docs/reference/agents.md)."
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Prove that an agent's keys still open its shares, on the agent's own machine:
+# Prove that an agent's keys still decrypt their shares, on the agent's own machine:
 #   ansible-playbook keyops.lifecycle.prove -e @anna-approve.yml
 - name: Prove that an agent's keys still work
   hosts: localhost
@@ -21,15 +21,15 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known who proves
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_agent is defined
-        fail_msg: Needed are keyops_vault and keyops_agent (your name in the recovery group).
+        fail_msg: Set keyops_vault and keyops_agent (your name in the recovery group).
         quiet: true
 
-    - name: Open a sample of the shares
+    - name: Decrypt a sample of the shares
       keyops.lifecycle.agent_proof:
         vault: "{{ keyops_vault }}"
         agent: "{{ keyops_agent }}"
@@ -47,18 +47,18 @@
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       register: __keyops_proof
 
-    - name: Say how it went
+    - name: Show the result
       ansible.builtin.debug:
         msg: >-
-          {{ __keyops_proof.opened }} of {{ __keyops_proof.results | length }} shares of the sample are right. {{ keyops_agent }} has
-          {{ __keyops_proof.shares }}.
+          {{ __keyops_proof.opened }} of {{ __keyops_proof.results | length }} sampled shares are valid. {{ keyops_agent }} has
+          {{ __keyops_proof.shares }} share(s) in total.
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       run_once: true
       when: not (keyops_strict | default(false) | bool)
 
-    - name: Fail when a share does not open
+    - name: Fail if a share cannot be decrypted
       ansible.builtin.fail:
-        msg: The warnings say what is wrong. Tell the administrator, since with one agent less, keys may be lost.
+        msg: Some shares could not be decrypted; see the warnings. Tell the officer, because keys may become unrecoverable without your shares.
       when: __keyops_proof.opened < __keyops_proof.results | length

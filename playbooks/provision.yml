@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Generate keys, archive the nonsigning ones, request certificates and have them issued (docs/reference/certificates.md):
+# Generate keys, archive the nonsigning ones, create CSRs and obtain certificates (docs/reference/certificates.md):
 #   ansible-playbook -i inventory keyops.lifecycle.provision
-- name: See that there is something to do
+- name: Check the inventory
   hosts: localhost
   connection: local
   gather_facts: false
@@ -21,11 +21,11 @@
       ansible.builtin.assert:
         that: __keyops_prepared | bool
         fail_msg: >-
-          No host has keyops_keys. Define it beside the inventory (group_vars or host_vars); a playbook of a collection
-          does not see your playbook folder.
+          No host has keyops_keys. Define it in the inventory, or in its group_vars or host_vars; a collection's playbook does not read
+          those of your playbook directory.
         quiet: true
 
-    - name: Fail when no host is meant
+    - name: Fail when no host matches
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
 - name: Provision keys

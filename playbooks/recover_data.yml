@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# A departed owner's case: decrypt somebody's mail and files with all keys that they ever had, into a sealed folder:
+# Decrypt a departed owner's mail and files with all their archived keys, into a sealed directory:
 #   ansible-playbook -i inventory keyops.lifecycle.recover_data -e keyops_host=recovery1 -e @case.yml
 # case.yml has keyops_data_owner, keyops_reason, keyops_requester_key, keyops_requester_certificate, keyops_data_folder and
-# keyops_data_sources. The first run asks for the keys, and says what to tell the agents; when they have approved
-# (keyops.lifecycle.approve), a second run does the rest. It may be killed and run again at any time.
-- name: See which host it is about
+# keyops_data_sources. The first run requests the keys, and shows what to tell the agents. When they have approved,
+# a second run decrypts the data. An interrupted run can be repeated.
+- name: Check the host name
   hosts: localhost
   connection: local
   gather_facts: false
   tasks:
-    - name: Fail when no host is named, or an unknown one
+    - name: Require a known host in keyops_host
       ansible.builtin.import_tasks: tasks/known_host.yml
 
 - name: Recover data

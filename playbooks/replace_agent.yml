@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Replace an agent who is lost, on the machine of each agent who helps (docs/reference/agents.md):
+# Replace an agent whose keys are lost, on the machine of each participating agent (docs/reference/agents.md):
 #   ansible-playbook keyops.lifecycle.replace_agent -e @carl-approve.yml -e keyops_lost_agent=anna -e keyops_recipient=dora
 #     -e keyops_successor_file=berta.yml
 # The agents choose the recipient, who runs it last.
@@ -23,7 +23,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known who replaces whom
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
@@ -32,11 +32,11 @@
           - keyops_recipient is defined
           - keyops_successor_file is defined
         fail_msg: >-
-          Needed are keyops_vault, keyops_agent (your name in the recovery group), keyops_lost_agent, keyops_recipient (the agent
-          whom you have chosen to work out the lost shares), and keyops_successor_file (the agent.yml of the successor).
+          Set keyops_vault, keyops_agent (your name in the recovery group), keyops_lost_agent, keyops_recipient (the agent
+          chosen to reconstruct the lost shares), and keyops_successor_file (the agent.yml of the successor).
         quiet: true
 
-    - name: Look at the shares, and release nothing yet
+    - name: Preview the shares to release
       keyops.lifecycle.share_repair: &repair
         vault: "{{ keyops_vault }}"
         agent: "{{ keyops_agent }}"
@@ -60,27 +60,27 @@
       # One bad share must not hold back the others: the real run reports it.
       failed_when: __keyops_looked_at.successor_id is undefined
 
-    - name: Ask whether to go on
+    - name: Ask whether to continue
       ansible.builtin.pause:
         prompt: |
           {{ keyops_lost_agent }} would be replaced by {{ __keyops_looked_at.successor }}, for {{ __keyops_looked_at.results | length }} share(s).
-          Once m agents have done this, the machine of {{ keyops_recipient }} CAN OPEN EVERY ONE OF THESE KEYS while it works.
+          Once a quorum has done this, the machine of {{ keyops_recipient }} CAN DECRYPT EVERY ONE OF THESE KEYS during its step.
           Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
-          Ask the successor for the agent ID, in person. Type its first 8 characters to go on, anything else to refuse
+          Ask the successor for the agent ID, in person. Type its first 8 characters to continue, anything else to refuse
       register: __keyops_answer
       when: &asked >-
         __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
 
-    - name: See that the agent agreed
+    - name: Check the agent's confirmation
       ansible.builtin.assert:
         that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
         fail_msg: >-
-          Nothing was released: that is not how the agent ID of this successor begins. Run it in a terminal; if the successor told
-          you these characters, the file has somebody else's certificates.
+          Nothing was released: the input does not match the successor's agent ID. Run the playbook in a terminal. If the successor told you
+          these characters, keyops_successor_file has somebody else's certificates.
         quiet: true
       when: *asked
 
-    - name: Release the shares, or work out the lost ones
+    - name: Release the shares, or reconstruct the lost ones
       keyops.lifecycle.share_repair: *repair
       register: __keyops_repair
 
@@ -89,11 +89,11 @@
         msg: "{{ __keyops_repair.summary }}"
       when: __keyops_repair.summary | length > 0
 
-    - name: Say what comes next
+    - name: Show the next step
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
-          {{ 'worked out for ' ~ __keyops_repair.successor ~ ', who now runs the playbook take_over with keyops_predecessor=' ~ keyops_lost_agent
+          {{ 'reconstructed for ' ~ __keyops_repair.successor ~ ', who now runs the playbook take_over with keyops_predecessor=' ~ keyops_lost_agent
              if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_pass_on }}
 
     - name: Warn of mistakes in the inventory

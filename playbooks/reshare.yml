@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Give a recovery group other agents or another threshold, on the machine of each old agent who helps (docs/reference/agents.md):
+# Change the agents or the threshold of a recovery group, on the machine of each participating current agent (docs/reference/agents.md):
 #   ansible-playbook keyops.lifecycle.reshare -e @carl-approve.yml -e keyops_group=office -e keyops_new_threshold=2
 #     -e keyops_new_agents=agents -e keyops_recipient=dora -e keyops_prover=gert
 # The agents choose the recipient, who runs it last, and the prover, who is one of the new agents.
@@ -23,7 +23,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known who is to be in the group
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
@@ -34,12 +34,12 @@
           - keyops_recipient is defined
           - keyops_prover is defined
         fail_msg: >-
-          Needed are keyops_vault, keyops_agent (your name in the recovery group), keyops_group (its name), keyops_new_threshold,
-          keyops_new_agents (a folder with the agent.yml of every agent that it is to have), keyops_recipient (the old agent whom
-          you have chosen to make the new shares), and keyops_prover (the new agent who proves them).
+          Set keyops_vault, keyops_agent (your name in the recovery group), keyops_group (the group's name), keyops_new_threshold,
+          keyops_new_agents (a directory with the agent.yml of every agent of the new group), keyops_recipient (the current agent chosen to
+          generate the new shares), and keyops_prover (the new agent who verifies them).
         quiet: true
 
-    - name: Look at the shares, and release nothing yet
+    - name: Preview the shares to release
       keyops.lifecycle.share_repair: &reshare
         vault: "{{ keyops_vault }}"
         agent: "{{ keyops_agent }}"
@@ -67,7 +67,7 @@
       # One bad share must not hold back the others: the real run reports it.
       failed_when: __keyops_looked_at.successor_id is undefined
 
-    - name: Ask whether to go on
+    - name: Ask whether to continue
       ansible.builtin.pause:
         prompt: |
           {% for group in __keyops_looked_at.groups %}
@@ -75,10 +75,10 @@
           {% endfor %}
           It would have {{ keyops_new_threshold }} of {{ __keyops_new_names | length }}: {{ __keyops_new_names | join(', ') }}.
           {{ __keyops_looked_at.results | length }} share(s), of keys of {{ __keyops_owners | length }} owner(s): {{ __keyops_owners[:20] | join(', ') }}.
-          Once m agents have done this, the machine of {{ keyops_recipient }} CAN OPEN EVERY ONE OF THESE KEYS while it works, and so can
-          that of {{ keyops_prover }} while it proves the new shares.
+          Once a quorum has done this, the machine of {{ keyops_recipient }} CAN DECRYPT EVERY ONE OF THESE KEYS during its step, and so can
+          that of {{ keyops_prover }} while it verifies the new shares.
           Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
-          Ask the administrator for the group ID, in person. Type its first 8 characters to go on, anything else to refuse
+          Ask the administrator for the group ID, in person. Type its first 8 characters to continue, anything else to refuse
       register: __keyops_answer
       when: &asked >-
         __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
@@ -87,16 +87,16 @@
           {{ lookup('keyops.lifecycle.agents', [lookup('ansible.builtin.env', 'PWD'), keyops_new_agents | expanduser] | path_join) | map(attribute='name') }}
         __keyops_owners: "{{ __keyops_looked_at.results | map(attribute='key_owner') | unique | sort }}"
 
-    - name: See that the agent agreed
+    - name: Check the agent's confirmation
       ansible.builtin.assert:
         that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
         fail_msg: >-
-          Nothing was released: that is not how the ID of this group begins. Run it in a terminal; if the administrator told you
-          these characters, the folder has other agents, or you gave another threshold.
+          Nothing was released: the input does not match the group ID. Run the playbook in a terminal. If the administrator told you these
+          characters, keyops_new_agents or keyops_new_threshold differs from the inventory.
         quiet: true
       when: *asked
 
-    - name: Release the shares, or make the new ones
+    - name: Release the shares, or generate the new ones
       keyops.lifecycle.share_repair: *reshare
       register: __keyops_repair
 
@@ -105,12 +105,12 @@
         msg: "{{ __keyops_repair.summary }}"
       when: __keyops_repair.summary | length > 0
 
-    - name: Say what comes next
+    - name: Show the next step
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
-          {{ 'made anew. Every agent of the new group now runs the playbook take_over with keyops_group=' ~ keyops_group ~ ', ' ~ keyops_prover
-             ~ ' last. Until then nothing is proven: the old agents keep their keys'
+          {{ 'generated. Every agent of the new group now runs the playbook take_over with keyops_group=' ~ keyops_group ~ ', ' ~ keyops_prover
+             ~ ' last. Until then the new shares are unverified, so the old agents must keep their keys'
              if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_pass_on }}
 
     - name: Warn of mistakes in the inventory

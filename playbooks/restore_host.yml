@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Give a rebuilt host back every key that was archived from it:
+# Restore every key that was archived from a rebuilt host:
 #   ansible-playbook -i inventory keyops.lifecycle.restore_host -e keyops_host=mail1
-# The first run asks for the keys, and says what to tell the agents. When they have approved (keyops.lifecycle.approve), the
-# same command puts the keys back, with the modes, owners and certificates that keyops_keys names. It may be killed and run
-# again at any time. Keys that sign have no archive: keyops.lifecycle.provision makes new ones afterwards.
-- name: See which host it is about
+# The first run requests the keys, and shows what to tell the agents. When they have approved, the same command restores the keys,
+# with the modes, owners and certificates from keyops_keys. An interrupted run can be repeated.
+# Signing keys are never archived: run keyops.lifecycle.provision afterwards to generate new ones.
+- name: Check the host name
   hosts: localhost
   connection: local
   gather_facts: false
   tasks:
-    - name: Fail when no host is named, or an unknown one
+    - name: Require a known host in keyops_host
       ansible.builtin.import_tasks: tasks/known_host.yml
 
 - name: Restore a host's keys
@@ -21,10 +21,10 @@
   vars:
     keyops_reason: the host was rebuilt
   tasks:
-    - name: See that the vault is known
+    - name: Require keyops_vault
       ansible.builtin.assert:
         that: keyops_vault is defined
-        fail_msg: Needed is keyops_vault, with a credential that may ask for keys and restore them.
+        fail_msg: Set keyops_vault, with a credential that may request and restore keys.
         quiet: true
 
     - name: Install what the modules need
@@ -33,7 +33,7 @@
 
     - name: Run the role, and summarize even after a failure
       block:
-        - name: Ask for the keys, or put them back
+        - name: Request or restore the keys
           ansible.builtin.include_role:
             name: keyops.lifecycle.recovery
 

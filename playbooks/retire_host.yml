@@ -17,10 +17,10 @@
         strict: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known which host, and why
+    - name: Check the required variables
       ansible.builtin.assert:
         that: keyops_host is defined and keyops_reason is defined
-        fail_msg: Needed are keyops_host and keyops_reason.
+        fail_msg: Set keyops_host and keyops_reason.
         quiet: true
 
     - name: Fail for a host that the inventory does not have
@@ -51,7 +51,7 @@
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       when: __keyops_retirement.results | length > 0
 
-    - name: Remove its state, and note the retirement
+    - name: Remove its state, and record the retirement
       ansible.builtin.import_tasks: tasks/retirement_step.yml
       vars:
         __keyops_finish: true
@@ -64,7 +64,7 @@
       keyops.lifecycle.inventory_check:
       when: not (keyops_strict | default(false) | bool)
 
-    - name: Fail while anything is left
+    - name: Fail if work remains
       ansible.builtin.fail:
         msg: "{{ __keyops_retirement.left | join(' ') }}"
       when: __keyops_retirement.left | length > 0 and not ansible_check_mode

@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Rotate the keys that are due (docs/reference/rotation.md): ansible-playbook -i inventory keyops.lifecycle.rotate [--check --diff]
-#   all keys made before a moment:  -e keyops_rotate_before=2026-11-22T12:00:00Z
+#   all keys older than a time:     -e keyops_rotate_before=2026-11-22T12:00:00Z
 #   one of them:                    the same and -e '{"keyops_rotate_only": ["/etc/keyops/mail.key"]}'
 #   a key that an audit named:      -e '{"keyops_rotate_key_ids": ["3b0c44..."]}'
-- name: See that there is something to do
+- name: Check the inventory
   hosts: localhost
   connection: local
   gather_facts: false
@@ -23,11 +23,11 @@
       ansible.builtin.assert:
         that: __keyops_prepared | bool
         fail_msg: >-
-          No host has keyops_keys. Define it beside the inventory (group_vars or host_vars); a playbook of a collection
-          does not see your playbook folder.
+          No host has keyops_keys. Define it in the inventory, or in its group_vars or host_vars; a collection's playbook does not read
+          those of your playbook directory.
         quiet: true
 
-    - name: Fail when no host is meant
+    - name: Fail when no host matches
       ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
 - name: Rotate keys

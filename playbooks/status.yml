@@ -17,7 +17,7 @@
         strict: true
       when: keyops_strict | default(false) | bool
 
-    - name: Compare the vault with today's agents
+    - name: Compare the vault with the current agents
       keyops.lifecycle.archive_status:
         vault: "{{ __keyops_only_vault }}"
         recovery_groups: "{{ __keyops_all_groups }}"

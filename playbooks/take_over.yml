@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Take over the shares of a leaving agent, on the successor's own machine:
+# Take over the shares of a departing agent, on the successor's own machine:
 #   ansible-playbook keyops.lifecycle.take_over -e @berta-approve.yml -e keyops_predecessor=anna
-# Or take over the new shares of a group that reshare has made, on the machine of each of its agents, the prover's last:
+# Or take over the new shares of a group that reshare has generated, on the machine of each of its agents, the prover's last:
 #   ansible-playbook keyops.lifecycle.take_over -e @gert-approve.yml -e keyops_group=office
-- name: Take over the shares of a leaving agent
+- name: Take over the shares of a departing agent
   hosts: localhost
   connection: local
   gather_facts: false
@@ -23,18 +23,18 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known who takes over from whom
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault is defined
           - keyops_agent is defined
           - keyops_predecessor is defined or keyops_group is defined
         fail_msg: >-
-          Needed are keyops_vault, keyops_agent (your name in the recovery group), and keyops_predecessor (the leaving
-          agent's name there), or keyops_group (the name of a group that has got new shares).
+          Set keyops_vault, keyops_agent (your name in the recovery group), and keyops_predecessor (the departing agent) or keyops_group (a
+          group that has new shares).
         quiet: true
 
-    - name: Compare each share with the record of its key, and take it over
+    - name: Verify each share against its archive record, and accept it
       keyops.lifecycle.share_takeover:
         vault: "{{ keyops_vault }}"
         agent: "{{ keyops_agent }}"
@@ -58,17 +58,17 @@
         msg: "{{ __keyops_takeover.summary }}"
       when: __keyops_takeover.summary | length > 0
 
-    - name: Say what comes next
+    - name: Show the next step
       ansible.builtin.debug:
         msg: >-
-          {{ __keyops_right ~ ' share(s) are right, and ' ~ ('would be ' if ansible_check_mode else '') ~ 'signed for'
+          {{ __keyops_right ~ ' share(s) are valid, and ' ~ ('would be ' if ansible_check_mode else 'were ') ~ 'accepted'
              if __keyops_right | int > 0 else 'No share was left to take over' }}.
           {{ __keyops_next }}.{{ __keyops_pass_on }}
       vars:
         __keyops_right: "{{ __keyops_takeover.results | rejectattr('problem') | length }}"
         __keyops_completion: "an administrator runs the playbook complete_handover with keyops_group={{ keyops_group | default('') }}"
         __keyops_next: >-
-          {{ 'An administrator now puts ' ~ keyops_agent ~ ' in the place of ' ~ keyops_predecessor ~ ' in keyops_recovery_groups, and runs the '
+          {{ 'An administrator now replaces ' ~ keyops_predecessor ~ ' with ' ~ keyops_agent ~ ' in keyops_recovery_groups, and runs the '
              ~ 'playbook complete_handover with keyops_agent=' ~ keyops_predecessor if keyops_group is not defined
              else 'Next, ' ~ __keyops_takeover.awaited | join(', then ') ~ ' must run this playbook. After that ' ~ __keyops_completion
              if __keyops_takeover.awaited else 'All agents of the group have done this. Now ' ~ __keyops_completion }}

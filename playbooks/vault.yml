@@ -14,17 +14,17 @@
     keyops_recovery_groups: "{{ __keyops_groups_of_hosts }}"
   vars_files: [vars/recovery_groups.yml]
   tasks:
-    - name: See that it is known which server, and for whom
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_vault_admin is defined
           - keyops_vault_agents is defined or keyops_recovery_groups | length > 0
         fail_msg: >-
-          Needed are keyops_vault_admin (the server and an administrator's credential), and a host with
-          keyops_recovery_groups, or keyops_vault_agents.
+          Set keyops_vault_admin (the server and an administrator's credential), and either keyops_vault_agents or, for at least one host,
+          keyops_recovery_groups.
         quiet: true
 
-    - name: Prepare it
+    - name: Configure the server
       ansible.builtin.include_role:
         name: keyops.lifecycle.vault
 

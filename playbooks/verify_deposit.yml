@@ -16,7 +16,7 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that it is known what to verify
+    - name: Check the required variables
       ansible.builtin.assert:
         that:
           - keyops_deposit_file is defined
@@ -24,7 +24,7 @@
           - keyops_deposit_receipt is defined
           - keyops_deposit_key is defined
         fail_msg: >-
-          Needed are keyops_deposit_file, keyops_depositor_certificate (the owner's, as you got it in person),
+          Set keyops_deposit_file, keyops_depositor_certificate (the depositor's, received in person),
           keyops_deposit_receipt (the file to write), and keyops_deposit_key (your key for receipts).
         quiet: true
 
@@ -39,10 +39,10 @@
         signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
       register: __keyops_verified
 
-    - name: Say what it holds
+    - name: Show the contents of the deposit
       ansible.builtin.debug:
         msg: >-
-          The deposit is whole: {{ __keyops_verified.key_count }} key(s) of {{ __keyops_verified.key_owners | join(', ') }}, written
+          The deposit is intact: {{ __keyops_verified.key_count }} key(s) of {{ __keyops_verified.key_owners | join(', ') }}, written
           {{ __keyops_verified.created }}. Send {{ keyops_deposit_receipt }} to the owner.
 
     - name: Warn of mistakes in the inventory

@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Verify the event log of the vault, on the controller: ansible-playbook -i inventory keyops.lifecycle.verify_log
-# keyops_expected_heads has heads that were seen before; the role schedule gives the one that its last run saw.
-# keyops_known_log_problems has the marks of problems that were looked into (lifecycle_log_info).
+# keyops_expected_heads lists heads that were seen before; the role schedule passes the head from its last run.
+# keyops_known_log_problems lists the marks of problems that have been investigated (lifecycle_log_info).
 - name: Verify the event log
   hosts: localhost
   connection: local
@@ -22,12 +22,12 @@
       run_once: true
       when: keyops_strict | default(false) | bool
 
-    - name: See that there is one vault
+    - name: Require exactly one vault
       ansible.builtin.assert:
         that: __keyops_known_vaults | length == 1
         fail_msg: >-
-          The hosts have {{ __keyops_known_vaults | length }} different keyops_vault. Define it beside the inventory, for
-          all hosts or for localhost.
+          The inventory has {{ __keyops_known_vaults | length }} values of keyops_vault, and exactly one is required. Define it for the
+          group all or for localhost.
         quiet: true
 
     - name: Verify the log
@@ -40,12 +40,12 @@
         fail_on_problems: true
       register: __keyops_log
 
-    - name: Keep the head with the job, where a job controller has artifacts (docs/reference/awx.md)
+    - name: Save the head as a job artifact (docs/reference/awx.md)
       ansible.builtin.set_stats:
         data:
           keyops_log_head: "{{ __keyops_log.head }}"
 
-    - name: Summarise the verification
+    - name: Summarize the verification
       ansible.builtin.debug:
         msg:
           - "The log verifies. Its head is event {{ __keyops_log.head.number }}, {{ __keyops_log.head.digest }}."

@@ -109,7 +109,7 @@ def answer(
         files = [os.path.realpath(path) for path in letter]
         failure = _answer_file(_list_directories(chosen), files, output or Path(files[0]).parent, wishes)
     if failure:
-        raise click.ClickException(show(f"not everything was done, and your answer says so: {failure}"))
+        raise click.ClickException(show(f"the step is incomplete, and your reply says so: {failure}"))
 
 
 def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, wishes: dict) -> str:
@@ -118,7 +118,9 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
     own = next((each for each in directories if each.ids == (letter.to.agent_id, letter.to.signer_id)), None)
     if own is None:
         here = ", ".join(f"{each.name} in {each.path}" for each in directories)
-        raise AgentUnknown(f"this letter is misaddressed: it is for {letter.to.name}, with other keys than {here}")
+        raise AgentUnknown(
+            f"this letter is misaddressed: it is for {letter.to.name}, whose keys differ from those of {here}"
+        )
     path = str(output / f"{letter.make_file_name()}.reply")
     if not os.access(output, os.W_OK) or not output.is_dir():
         raise FileError(f"the reply cannot be written to {output}; name a directory with --output")
@@ -144,7 +146,7 @@ def _answer_on_server(own: AgentDirectory, vault: Vault, wanted: str, wishes: di
         raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
     envelope, failure = _converse(own, vault, letter, {}, **wishes)
     mailbox.add_answer(vault, letter, envelope)
-    say("Your answer is on the vault server. Tell the officer.")
+    say("Your reply is on the vault server. Tell the officer.")
     return failure
 
 
@@ -223,7 +225,7 @@ def enrol(name: str, chosen: Path | None, days: int, keys: tuple, algorithms: tu
         enrolment.generate_keys(own, options, defaults | dict(algorithms), findings)
     with KeyRing() as ring:
         enrolment.certify(own, {**options, "key_ring": ring}, days)
-    say(f"Send to the officer: {enrolment.write_public_file(own)}", "Keep the other files there, and back them up.")
+    say(f"Send to the officer: {enrolment.write_public_file(own)}", "Keep the other files secret, and back them up.")
     _say_code(own)
 
 
@@ -265,7 +267,7 @@ def check(chosen: Path | None) -> None:
     expires = min(read_not_after(own.read_certificate(kind)) for kind in own.keys)
     say(
         f"The {len(own.keys)} keys of {own.name} work. Agent ID: {own.ids[0]}",
-        f"Certificates: until {expires:%Y-%m-%d}",
+        f"Certificates: valid until {expires:%Y-%m-%d}",
     )
     _say_code(own)
     if expires <= times.now():

@@ -75,7 +75,7 @@ def ask_new_passphrase() -> str:
         elif typed == ask("New passphrase again", is_secret=True):
             return typed
         else:
-            say("The two differ.")
+            say("The passphrases do not match.")
     raise OptionError("no passphrase was set")
 
 

@@ -95,7 +95,7 @@ def check_keys(own: AgentDirectory, options: dict) -> None:
     """Raise KeyopsError unless each key works, and is that of its certificate."""
     with keys_of_agent.opened(options) as keys:
         if (keys.agent_id, keys.signer_id) != own.ids:
-            raise KeyUnreadable(f"the keys in {own.path} are not those of the certificates there")
+            raise KeyUnreadable(f"the keys in {own.path} do not match the certificates there")
         for kind, trial in (("encryption", agent_trial.try_share), ("wrapping", agent_trial.try_session_key)):
             if kind in own.keys:
                 certificate = x509.load_der_x509_certificate(own.read_certificate(kind))
@@ -103,4 +103,4 @@ def check_keys(own: AgentDirectory, options: dict) -> None:
         if keys.load_post_quantum_key and "post_quantum" in own.keys:
             certified = post_quantum_layer.read_recipient(own.read_certificate("post_quantum")).public_key
             if post_quantum_keys.encode_public_key(keys.load_post_quantum_key()) != certified:
-                raise KeyUnreadable(f"{own.keys['post_quantum']} is not the key of its certificate")
+                raise KeyUnreadable(f"{own.keys['post_quantum']} does not match its certificate")

@@ -39,7 +39,8 @@ _DECISIONS = {
     "destroy": "DESTROY the archive of {keys}. Nobody can recover them afterwards",
     "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
     "protect": "destroy the shares of {keys} that lack the post-quantum layer. Those with it remain",
-    "retire": "destroy the replaced shares of {keys}. Today's agents keep theirs, and only they can then recover the "
+    "retire": "destroy the replaced shares of {keys}. The current agents keep theirs, and only they can then recover "
+    "the "
     "keys from this vault",
 }
 
@@ -153,7 +154,7 @@ class _Concerned:
 
     def find(self, agent_id: str) -> RecordedAgent:
         if agent_id not in self._agents:
-            raise AgentUnknown("this letter is stale: its agent is in no record any more. Ask the officer")
+            raise AgentUnknown("this letter is stale: its agent is no longer in any archive record. Ask the officer")
         return self._agents[agent_id]
 
 
@@ -167,7 +168,7 @@ def _confirm(people: Iterable[Any], own_id: str) -> list[tuple[str, str]]:
 
 def _warn(agent: Any, own_id: str) -> str:
     machine = "THIS machine" if agent.agent_id == own_id else f"{agent.name}'s machine"
-    return f"WARNING: while it works, {machine} has enough shares to decrypt every one of these keys."
+    return f"WARNING: during its step, {machine} has enough shares to decrypt every one of these keys."
 
 
 def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:

@@ -46,7 +46,7 @@
   ansible.builtin.import_playbook: run_case.yml
   vars:
     expected: changed=1
-    says: "Run this again when they have."
+    says: "Run this again when they have approved."
 
 - name: See that nothing happens before the agents have approved
   ansible.builtin.import_playbook: run_case.yml

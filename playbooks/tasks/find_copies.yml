@@ -8,7 +8,7 @@
     tasks_from: find.yml
 
 # Certificates from an earlier search are kept: a rotation may have replaced their file.
-- name: Keep what concerns these keys
+- name: Keep the results for the compromised keys
   ansible.builtin.set_fact:
     __keyops_copies:
       msg: "{{ __keyops_searched.msg | default('') }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Fail when no host is named, or an unknown one
+- name: Require a known host in keyops_host
   ansible.builtin.assert:
     that: keyops_host is defined and keyops_host in groups['all']
     fail_msg: >-

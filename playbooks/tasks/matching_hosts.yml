@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # A play without hosts is skipped and looks like one in which all is well. So does a list with one mistyped name.
-- name: See that the pattern matches a host
+- name: Check that the pattern matches a host
   ansible.builtin.assert:
     that: __keyops_mistyped | length == 0 and query('inventory_hostnames', __keyops_pattern) | length > 0
     fail_msg: >-

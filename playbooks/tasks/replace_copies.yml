@@ -21,7 +21,7 @@
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_rotated
 
-    - name: Remove the stolen decryption keys that today's agents can recover
+    - name: Remove the stolen decryption keys that the current agents can recover
       keyops.lifecycle.private_key:
         keys: "{{ __keyops_removable }}"
         vault: "{{ keyops_vault }}"
@@ -31,7 +31,7 @@
           {{ __keyops_rotated.results | keyops.lifecycle.retired_keys(__keyops_items, hostvars.localhost.__keyops_compromise.recoverable) }}
       when: __keyops_removable | length > 0
   rescue:
-    - name: Leave the failure to the report
+    - name: Record the failure for the report
       ansible.builtin.set_fact:
         __keyops_failure: "{{ ansible_failed_result.msg | default('see above') }}"
 

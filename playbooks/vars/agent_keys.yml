@@ -25,5 +25,5 @@ __keyops_wrapping: >-
      | default(__keyops_noted.keyops_agent_wrapping_key | default((__keyops_own ~ '/wrapping.key') if (__keyops_own ~ '/wrapping.key') is file else '')) }}
 # Said after each step that signs something for others.
 __keyops_pass_on: >-
-  {{ (' If ' ~ keyops_vault.path ~ ' is a copy of the vault, pass it on to who is next, and at last to the administrator, for the playbook merge: what '
-      ~ 'you have signed is in no other.') if keyops_vault.path is defined else '' }}
+  {{ (' If ' ~ keyops_vault.path ~ ' is a copy of the vault, pass it to the next agent, and finally to the administrator for the playbook merge: '
+      ~ 'only this copy has what you signed.') if keyops_vault.path is defined else '' }}

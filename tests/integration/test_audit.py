@@ -108,7 +108,7 @@ def test_an_agent_lifts_a_freeze_by_the_playbook(world: Planted, first: str) -> 
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
         assert world.ids["real"] in freezes.find_frozen(vault, [world.ids["real"]]) and vault.list("lifts/") == []
     done = world.play("keyops.lifecycle.lift", **common, keyops_lift_without_asking=True)
-    assert done.returncode == 0 and "They are lifted" in done.stdout.decode(), done.stdout.decode()[-3000:]
+    assert done.returncode == 0 and "The key is unfrozen" in done.stdout.decode(), done.stdout.decode()[-3000:]
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
         assert not freezes.find_frozen(vault, [world.ids["real"]])
 

@@ -65,10 +65,10 @@ def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
         "no-test": {},
     }
     assert _refusing_tasks(tmp_path, hosts) == {
-        "in-fleet": "Refuse a host whose inventory has a vault",
-        "in-use": "Refuse a host that has archived keys elsewhere",
-        "real-vault": "See whose vault it is",
-        "real-agents": "See whose vault it is",
+        "in-fleet": "Reject a host whose inventory has a vault",
+        "in-use": "Reject a host that has archived keys in another vault",
+        "real-vault": "Check that the vault belongs to these agents",
+        "real-agents": "Check that the vault belongs to these agents",
         "no-test": "Read the vault's log",
     }
     assert _content(real) == before

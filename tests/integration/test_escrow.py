@@ -32,6 +32,6 @@ def test_deposit_verify_and_keep_the_receipt(tmp_path: Path) -> None:
         "keyops_depositor_certificate": str(tmp_path / "owner.pem"),
     }
     output = controller.playbook(host, "verify_deposit", {**variables, **verifying})
-    assert "The deposit is whole: 1 key(s) of mail1" in " ".join(output.split())
+    assert "The deposit is intact: 1 key(s) of mail1" in " ".join(output.split())
     keeping = {**receipt, "keyops_deposit_receipt_certificate": str(tmp_path / "agency.pem")}
     assert "Archived or changed since: none." in " ".join(controller.playbook(host, "deposit", keeping).split())

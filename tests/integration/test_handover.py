@@ -49,10 +49,10 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path) -> None:
         of("prove", successor),
     )
     assert "1 share(s) were handed to berta" in handed_over
-    assert "1 share(s) are right" in taken
+    assert "1 share(s) are valid" in taken
     assert "signed by: agent-1, berta" in merged
     assert "Rotate the keys of mail1" in completed
-    assert "1 of 1 shares of the sample are right" in proven
+    assert "1 of 1 sampled shares are valid" in proven
 
     with contextlib.closing(Terminal(tmp_path, VAULT=scene.vault_path)) as terminal:
         terminal.run("list")

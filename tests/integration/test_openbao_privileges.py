@@ -110,7 +110,7 @@ def _trier(cluster: Cluster) -> Trier:
     assert "approle/" not in cluster.root("GET", "sys/auth")["data"]
     made = role(cluster, **ALL)
     # It has found out how long a secret ID is good with one that is gone again.
-    assert "status=0" in made and "A new secret ID is good for 90 days." in made
+    assert "status=0" in made and "A new secret ID is valid for 90 days." in made
     assert not cluster.root("LIST", f"{ROLES}/keyops-archiver/secret-id")
     assert (cluster.folder / "audit.log").stat().st_size
     for output, verb in ((shown, "would change"), (made, "changed")):

@@ -65,7 +65,7 @@ def test_no_place_and_no_library_of_the_vault_s_choice(scene: story.Scene, tmp_p
     state = {"keyops_request_id": request_id, **common}
     play = controller.start_playbook(host, "recover", state)
     assert play.process.wait(timeout=600) != 0
-    assert "Name the keys and their places in keyops_recover_keys" in play.text() and "evil.so" not in play.text()
+    assert "Give their locations in keyops_recover_keys" in play.text() and "evil.so" not in play.text()
     named = {"keyops_recover_keys": [{"key_id": key_id, "key": listed[0]["key"]}]}
     controller.playbook(host, "recover", {**state, **named})
     assert Path(listed[0]["key"]).exists()
@@ -86,5 +86,5 @@ def test_no_key_goes_into_the_pkcs12_file_that_it_was_archived_from(scene: story
     state = {"keyops_request_id": request_id, "keyops_state_dir": str(host.folder / "state"), "keyops_keys": [listed]}
     play = controller.start_playbook(host, "recover", state)
     assert play.process.wait(timeout=600) != 0
-    assert "a folder for all in keyops_recover_into" in " ".join(play.text().split())
+    assert "one directory for all in keyops_recover_into" in " ".join(play.text().split())
     assert not kept.exists()  # test_pkcs12_folder.py does what it says

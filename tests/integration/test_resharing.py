@@ -63,11 +63,11 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path, scene: story.Scene
         of("complete_handover", old[0]),
     )
     assert "1 share(s) were released to agent-3" in released
-    assert f"If {scene.vault_path} is a copy of the vault, pass it on" in released
-    assert "1 share(s) were made anew" in made
+    assert f"If {scene.vault_path} is a copy of the vault, pass it to the next agent" in released
+    assert "1 share(s) were generated" in made
     assert f"{key_id[:16]}: completed" in completed and "The group ID is" in completed
     for text, following in zip(taken, ("Next, carl, then berta", "Next, berta", "All agents"), strict=True):
-        assert "1 share(s) are right" in text and following in text
+        assert "1 share(s) are valid" in text and following in text
     assert "1 record(s) have the new agents of office" in completed
 
     with contextlib.closing(Terminal(tmp_path, VAULT=scene.vault_path)) as terminal:

@@ -163,7 +163,7 @@ def test_jobs_that_cannot_run_are_not_scheduled(desk: Desk) -> None:
     }
     jobs = [desk.job(name, desk.folder / "mail1.yml", **options) for name, (options, _cause) in bad.items()]
     # The folders and the runner are there.
-    output = desk.apply(jobs, "--start-at-task", "Make the jobs' own folders", fails=True)
+    output = desk.apply(jobs, "--start-at-task", "Create the jobs' state and log directories", fails=True)
     assert "nothing was scheduled. The job bad-collection cannot run: " in output
     for name, (_options, cause) in bad.items():
         assert cause in output.split(f"The job {name} cannot run: ")[1].split("The job ")[0]

@@ -74,7 +74,7 @@ def test_decide_merge_and_deposit_fail_while_work_is_left(tmp_path):
     firm.people["ben"].make_post_quantum_key()
     firm.controller.run("share_protection", recovery_groups=firm.groups())
     code, text = run("decide", f"keyops_purpose=protect keyops_decision_id={firm.ask_decision('protect', key_id)}")
-    assert code == 2 and "0 of 1 key(s) are protected" in text and "Awaited: anna, ben" in text, text
+    assert code == 2 and "0 of 1 key(s) are protected" in text and "Waiting for: anna, ben" in text, text
 
     copy = shutil.copy(firm.path, tmp_path / "copy.db")
     firm.people["nina"].hand_over(copy, firm.people["pia"])

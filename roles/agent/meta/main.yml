@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Enrol a recovery agent on its own machine
+  description: Enrol a recovery agent on their own machine
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

@@ -21,7 +21,7 @@
     days: "{{ keyops_agent_days }}"
   register: keyops_agent_certified
 
-- name: Make the post-quantum key
+- name: Generate the post-quantum key
   keyops.lifecycle.agent_post_quantum_key:
     key: "{{ keyops_agent_post_quantum_key }}"
     passphrase: "{{ keyops_agent_passphrase | default(omit, true) }}"

@@ -21,7 +21,7 @@
     dest: "{{ keyops_agent_dir }}/agent.yml"
     mode: "0644"
 
-- name: Note where the keys on the card are
+- name: Record the URIs of the keys on the card
   ansible.builtin.copy:
     content: |
       # The playbooks for agents use these keys. The PIN is not here.

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make the agent's folder
+- name: Create the agent's directory
   ansible.builtin.file:
     path: "{{ keyops_agent_dir }}"
     state: directory
@@ -13,7 +13,7 @@
     keys: "{{ __keyops_agent_keys | keyops.lifecycle.key_options('private_key') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
 
-- name: Request certificates for them
+- name: Create their CSRs
   keyops.lifecycle.csr:
     keys: "{{ __keyops_agent_keys | keyops.lifecycle.key_options('csr') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

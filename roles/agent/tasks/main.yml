@@ -8,13 +8,13 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: Make keys
+- name: Generate the keys
   ansible.builtin.import_tasks: keys.yml
 
-- name: Make certificates
+- name: Issue the certificates
   ansible.builtin.import_tasks: certificates.yml
 
-- name: Write what the agent hands to the administrators
+- name: Write the public file for the officer
   ansible.builtin.import_tasks: hand_over.yml
   # Where a check run would make certificates, there is nothing to hand over yet.
   when: not (ansible_check_mode and (keyops_agent_certified is changed or __keyops_agent_post_quantum is changed))

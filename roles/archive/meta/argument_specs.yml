@@ -7,19 +7,17 @@ argument_specs:
   main:
     short_description: Archive the nonsigning keys of a host
     description:
-      - Archives those keys of C(keyops_keys) whose usage is nonsigning and whose C(archive) is not false. Keys that
-        sign are left out.
-      - A key whose declared usage is nonsigning, and which signs, is refused.
+      - Archives the nonsigning keys in C(keyops_keys), unless their C(archive) is false. Signing keys are skipped.
+      - A key that is declared as nonsigning is refused if there is evidence that it signs.
     options:
       keyops_keys:
         description:
-          - The host's keys. Each item has the members of C(keys[]) of the modules private_key, key_archive and csr,
-            all beside each other.
-          - C(archive) (default true) says whether a nonsigning key is archived.
-          - C(request) makes a certificate request, with the members of C(keys[]) of the module csr but C(key),
-            C(usage) and C(passphrase).
-          - C(certificate) is the path of its certificate. Without it, that of a request C(mail.csr) is C(mail.pem).
-            C(issuer) says who issues it, like C(keyops_issuer) of the role certify.
+          - The host's keys. Each item combines the options of C(keys[]) of the modules private_key, key_archive and csr.
+          - C(archive) (default true) controls whether a nonsigning key is archived.
+          - C(request) creates a CSR. It takes the options of C(keys[]) of the module csr, except C(key), C(usage) and
+            C(passphrase).
+          - C(certificate) is the path of the certificate; for the CSR C(mail.csr), the default is C(mail.pem). C(issuer)
+            overrides C(keyops_issuer) of the role certify for this key.
         type: list
         elements: dict
         default: []
@@ -27,10 +25,10 @@ argument_specs:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str
       keyops_vault:
-        description: The vault, as in the modules. Needed when anything is archived or a signing key is made.
+        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_recovery_groups:
-        description: The recovery groups, as in the module key_archive. Without any, nothing is archived.
+        description: The recovery groups, as in the module key_archive. If empty, nothing is archived.
         type: list
         elements: dict
         default: []
@@ -40,22 +38,21 @@ argument_specs:
         default: 2
       keyops_policy:
         description:
-          - A policy, as in the option C(policy) of the modules, a dictionary or the name of a built-in profile. What
-            breaks one of its rules is refused.
-          - Without it, nothing is compared with a policy.
+          - The policy to enforce, as in the option C(policy) of the modules. It is a dictionary or the name of a built-in
+            profile.
+          - If unset, no policy is checked.
         type: raw
       keyops_on_refusal:
-        description: What happens when a key may not be archived, V(fail) or V(skip).
+        description: Whether to V(fail) or V(skip) when a key is not eligible for archiving.
         type: str
         choices: [fail, skip]
         default: fail
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

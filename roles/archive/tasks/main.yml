@@ -8,7 +8,7 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: Leave out the keys that were delivered
+- name: Skip the keys that were delivered
   ansible.builtin.include_role:
     name: keyops.lifecycle.deliver
     tasks_from: delivered.yml
@@ -22,7 +22,7 @@
   run_once: true
   when: not (keyops_strict | bool)
 
-- name: Stop where a key is lost
+- name: Fail if a key is lost
   ansible.builtin.fail:
     msg: "{{ __keyops_archived.msg }}"
   when: __keyops_archived.error_class | default('') == 'KeyLost'

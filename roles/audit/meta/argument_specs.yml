@@ -6,48 +6,45 @@ argument_specs:
   main:
     short_description: Audit the private keys of all hosts
     description:
-      - Asks every host of the play for its private keys, certificates and receipts, judges them once on the controller
-        against the vault and a policy, keeps the outcome there, and fails where a finding is severe enough.
-      - What holds for the whole fleet (policy, vault, limits) is taken from the first host, so define it for all.
+      - Scans every host of the play for private keys, certificates and receipts, and evaluates them on the controller against the
+        vault and a policy. Stores the result there, and fails if a finding reaches O(keyops_audit_fail_at).
+      - Fleet-wide settings (policy, vault, limits) are taken from the first host, so define them for all hosts.
     options:
       keyops_keys:
         description:
-          - The host's keys. Each item has the members of C(keys[]) of the modules private_key, key_archive and csr,
-            all beside each other.
-          - C(archive) (default true) says whether a nonsigning key is archived.
-          - C(request) makes a certificate request, with the members of C(keys[]) of the module csr but C(key),
-            C(usage) and C(passphrase).
-          - C(certificate) is the path of its certificate. Without it, that of a request C(mail.csr) is C(mail.pem).
-            C(issuer) says who issues it, like C(keyops_issuer) of the role certify.
+          - The host's keys. Each item combines the options of C(keys[]) of the modules private_key, key_archive and csr.
+          - C(archive) (default true) controls whether a nonsigning key is archived.
+          - C(request) creates a CSR. It takes the options of C(keys[]) of the module csr, except C(key), C(usage) and
+            C(passphrase).
+          - C(certificate) is the path of the certificate; for the CSR C(mail.csr), the default is C(mail.pem). C(issuer)
+            overrides C(keyops_issuer) of the role certify for this key.
         type: list
         elements: dict
         default: []
       keyops_vault:
-        description: The vault, as in the modules. Needed when anything is archived or a signing key is made.
+        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_policy:
         description:
-          - A policy, as in the option C(policy) of the modules, a dictionary or the name of a built-in profile. What
-            breaks one of its rules is refused.
-          - Without it, nothing is compared with a policy.
+          - The policy to enforce, as in the option C(policy) of the modules. It is a dictionary or the name of a built-in
+            profile.
+          - If unset, no policy is checked.
         type: raw
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_audit_paths:
-        description: >-
-          Folders on the hosts that are searched. One that is missing on a host is a finding (KL027), but for those of the
-          default.
+        description: Directories to search on the hosts. A missing directory is a finding (KL027), unless the default list is used.
         type: list
         elements: path
         default: [/etc, /home, /opt, /root, /srv, /var/lib]
       keyops_audit_exclude:
-        description: What is not searched, as in C(search.exclude) of the module private_key_info.
+        description: Paths to exclude from the search, as in C(search.exclude) of the module private_key_info.
         type: list
         elements: str
         default: []
       keyops_audit_search:
-        description: Further members of the option C(search) of the module private_key_info, such as C(max_seconds).
+        description: Further suboptions of C(search) of the module private_key_info, such as C(max_seconds).
         type: dict
         default: {}
       keyops_audit_tokens:
@@ -59,10 +56,10 @@ argument_specs:
         default: []
       keyops_audit_dir:
         description:
-          - Folder on the controller for C(audit.json), the summaries in C(history), and the head of the event log, an
-            absolute path. The default is C(keyops-audit) beside the inventory, also where that is a folder.
-          - It must be given where the inventory is no file, and must not lie in a folder that is the inventory, since Ansible
-            reads all files there.
+          - Absolute path of the directory on the controller for C(audit.json), the summaries in C(history), and the head of the
+            event log. The default is C(keyops-audit) next to the inventory file or directory.
+          - Required if the inventory is not a file or directory. It must be outside an inventory directory, because Ansible reads
+            all files there.
         type: path
       keyops_adopt_dir:
         description: >-
@@ -70,12 +67,12 @@ argument_specs:
           C(keyops-adopt) next to the inventory. The restrictions of O(keyops_audit_dir) apply.
         type: path
       keyops_audit_trust_anchors:
-        description: Certificates of authorities (PEM). What they let sign freezes an archived key.
+        description: Trusted CA certificates (PEM). An archived key is frozen if one of these CAs has certified it for signing.
         type: list
         elements: str
         default: []
       keyops_audit_expiring_within:
-        description: Agents' certificates that end within this time are findings.
+        description: Agents' certificates that expire within this period are reported.
         type: str
         default: 30d
       keyops_audit_weak_keys:
@@ -89,22 +86,22 @@ argument_specs:
         elements: dict
         default: []
       keyops_audit_respond:
-        description: Whether archived keys that sign are frozen and an alarm is written.
+        description: Whether to freeze archived keys that sign, and log an alarm.
         type: bool
         default: true
       keyops_audit_fix:
-        description: Whether modes and owners of key files are mended where that cannot harm.
+        description: Whether to fix the modes and owners of key files where that is safe.
         type: bool
         default: false
       keyops_audit_fail_at:
-        description: The play fails with a finding of this severity or a worse one that is not accepted.
+        description: The play fails if a finding that is not accepted has this severity or a higher one.
         type: str
         choices: [info, low, medium, high, critical, never]
         default: high
       keyops_audit_verdict:
-        description: >-
-          Whether the role itself fails. A play that does something with the outcome first sets it to false and takes
-          the tasks V(verdict.yml) later.
+        description:
+          - Whether the role itself fails on findings. To process the result first, set it to false and include the role's
+            V(verdict.yml) later.
         type: bool
         default: true
       keyops_expected_heads:
@@ -113,26 +110,25 @@ argument_specs:
         elements: dict
         default: []
       keyops_known_log_problems:
-        description: Marks of problems with the event log that were looked into (module lifecycle_log_info).
+        description: Marks of event log problems that have been investigated (module lifecycle_log_info).
         type: list
         elements: str
         default: []
       keyops_known_lost_heads:
-        description: >-
-          Digests of heads of the event log whose loss was looked into, as the finding KL021 tells them. Until it is
-          named here, each audit asks for a head that a past one has seen.
+        description:
+          - Digests of lost heads of the event log that have been investigated, as reported by the finding KL021. Every audit
+            expects the heads that earlier audits saw, unless they are listed here.
         type: list
         elements: str
         default: []
       keyops_log_signing_certificates:
-        description: Certificates of those who sign events (PEM).
+        description: Certificates (PEM) of the keys that sign events.
         type: list
         elements: str
         default: []
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -3,29 +3,29 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Only what cannot harm: modes lose bits, and a file gets the owner that keyops_keys or the policy names.
-- name: Mend the files of private keys
+- name: Fix the permissions of key files
   keyops.lifecycle.private_key_permissions:
     keys: "{{ keyops_audit.audit.repairs[inventory_hostname] }}"
   register: __keyops_audit_mended
   when: inventory_hostname in keyops_audit.audit.repairs
 
-- name: Say what was mended
+- name: Show what was fixed
   ansible.builtin.debug:
     msg: >-
-      {{ item.key }}: {{ ('left alone, ' ~ item.error) if item.error
+      {{ item.key }}: {{ ('not changed: ' ~ item.error) if item.error
          else ('%s %s:%s is now %s %s:%s' | format(item.before.mode, item.before.owner, item.before.group,
                item.after.mode, item.after.owner, item.after.group)) }}
   loop: "{{ __keyops_audit_mended.results | default([]) }}"
   loop_control:
     label: "{{ item.key }}"
 
-- name: Audit the mended state
+- name: Repeat the audit after the fixes
   when:
     - not ansible_check_mode
     - __keyops_audit_everywhere | map(attribute='__keyops_audit_mended', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0
   block:
-    - name: Ask the hosts again
+    - name: Scan the hosts again
       ansible.builtin.include_tasks: gather.yml
 
-    - name: Judge the fleet again
+    - name: Evaluate the fleet again
       ansible.builtin.include_tasks: judge.yml

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # A host that cannot be reached or asked is a finding, and keeps no other host from being audited.
-- name: Look at the keys of the host
+- name: Scan the host for keys
   keyops.lifecycle.private_key_info:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
     search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
@@ -14,7 +14,7 @@
   ignore_unreachable: true
   failed_when: false
 
-- name: Look at the tokens of the host
+- name: Inspect the host's tokens
   keyops.lifecycle.hsm_info:
     tokens: "{{ keyops_audit_tokens }}"
   register: __keyops_audit_probed

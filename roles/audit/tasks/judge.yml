@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Judge what was gathered, and keep the outcome on the controller
+- name: Evaluate the scans, and store the result on the controller
   keyops.lifecycle.fleet_audit:
     gathered_as: __keyops_audit_gathered
     tokens: >-

@@ -8,23 +8,23 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: See where the outcome goes
+- name: Check the output directory
   ansible.builtin.include_tasks: folder.yml
   vars:
     __keyops_audit_folder: "{{ keyops_audit_dir }}"
     __keyops_audit_option: keyops_audit_dir
 
-- name: Ask the hosts
+- name: Scan the hosts
   ansible.builtin.include_tasks: gather.yml
 
-- name: Judge the fleet
+- name: Evaluate the fleet
   ansible.builtin.include_tasks: judge.yml
 
-- name: Mend modes and owners
+- name: Fix modes and owners
   ansible.builtin.include_tasks: fix.yml
   when: keyops_audit_fix | bool
 
-- name: Fail where the fleet does not pass
+- name: Fail if a finding reaches keyops_audit_fail_at
   ansible.builtin.include_tasks: verdict.yml
   when: keyops_audit_verdict | bool
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: See that the fleet passes
+- name: Check the findings against keyops_audit_fail_at
   ansible.builtin.assert:
     that: not keyops_audit.reached
     fail_msg: >-
@@ -10,8 +10,8 @@
       {{ count }} {{ name }}{{ '' if loop.last else ', ' }}{% endfor %} (limit {{ keyops_audit_fail_at }}), such as:
       {% for item in (keyops_audit.audit.findings | selectattr('accepted', 'none') | list)[:5] -%}
       {{ item.id }} {{ item.title }} ({{ item.host or 'vault' }}{{ ':' if item.place else '' }}{{ item.place }}){{ '' if loop.last else '; ' }}
-      {%- endfor %}. {{ 'This was a check, so nothing was written or frozen' if ansible_check_mode
-      else ('Everything is in %s/audit.json' | format(keyops_audit_dir)) }}.
+      {%- endfor %}. {{ 'In check mode, nothing was written or frozen' if ansible_check_mode
+      else ('All findings are in %s/audit.json' | format(keyops_audit_dir)) }}.
     quiet: true
   run_once: true
   delegate_to: localhost

@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Have the missing certificates of a host's keys issued
+  description: Obtain the missing certificates of a host's keys
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # DNS-01. issue.yml withdraws the challenges, once the certificates are installed.
-- name: Forget the orders of the previous issuer
+- name: Clear the orders of the previous issuer
   ansible.builtin.set_fact:
     __keyops_acme_orders: {}
     __keyops_issued: {}
@@ -31,13 +31,13 @@
           records: "{{ __keyops_challenges }}"
       when: __keyops_challenges | length > 0
 
-    - name: Have the challenges validated, and fetch the certificates
+    - name: Complete the challenges, and fetch the certificates
       keyops.lifecycle.acme_certificates:
         acme: "{{ __keyops_asked.settings }}"
         orders: "{{ __keyops_acme_orders.results }}"
       register: __keyops_issued
   rescue:
-    - name: Note the failure, and go on with the other certificates and issuers
+    - name: Record the failure, and continue with the other certificates and issuers
       ansible.builtin.set_fact:
         __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_unissued | join(', ') ~ ': ' ~ __keyops_cause] }}"
       vars:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Take the CA's replies, and note its refusals
+- name: Collect the CA's certificates and refusals
   ansible.builtin.set_fact:
     __keyops_issued:
       results: "{{ __keyops_replies }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Have your tasks get the certificates
+- name: Run the custom issuer tasks
   ansible.builtin.include_tasks: "{{ __keyops_asked.settings }}"
   loop: "{{ __keyops_uncertified | map('last') | list }}"
   loop_control:

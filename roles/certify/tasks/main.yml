@@ -10,7 +10,7 @@
 
 - name: Certify
   block:
-    - name: Have the missing certificates issued
+    - name: Obtain the missing certificates
       keyops.lifecycle.key_certificate:
         keys: "{{ keyops_certify_keys | keyops.lifecycle.key_options('key_certificate', keyops_issuer) }}"
         presume_requests: "{{ ansible_check_mode }}"
@@ -26,7 +26,7 @@
       changed_when: true
       when: __keyops_certificates is failed and __keyops_certificates is changed
 
-    - name: Get the certificates that need tasks
+    - name: Obtain the certificates that require further tasks
       ansible.builtin.include_tasks: waiting.yml
       vars:
         __keyops_waiting_rows: "{{ __keyops_certificates.waiting }}"

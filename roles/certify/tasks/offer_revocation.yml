@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Each revoke_KIND.yml takes __keyops_revocation and registers __keyops_revocation_result.
-- name: Forget the result of the previous issuer
+- name: Clear the result of the previous issuer
   ansible.builtin.set_fact:
     __keyops_revocation_result: "{{ {'unsupported': true} if 'tasks' in __keyops_revocation.issuer else {} }}"
 
@@ -14,7 +14,7 @@
     - name: Ask the issuer to revoke
       ansible.builtin.include_tasks: revoke_{{ __keyops_revocation.issuer | first }}.yml
   rescue:
-    - name: Note the failure, and go on with the other issuers
+    - name: Record the failure, and continue with the other issuers
       ansible.builtin.set_fact:
         __keyops_revocation_result:
           msg: "{{ ansible_failed_result.msg | default('the task failed; see its output') }}"

@@ -4,12 +4,12 @@
 ---
 # Takes __keyops_revocations, a list of {issuer, certificates, reason}. Sets __keyops_revoked, one row for each distinct
 # certificate: {digest, state, changed, problem}. An issuer's failure is in the rows and does not fail the play.
-- name: Forget earlier revocations
+- name: Clear the results of earlier revocations
   ansible.builtin.set_fact:
     __keyops_revocation_attempts: []
 
 # By number: Ansible hands the items of a loop to callbacks, and an issuer may have a passphrase.
-- name: Offer the certificates to their issuers
+- name: Request revocation from each issuer
   ansible.builtin.include_tasks: offer_revocation.yml
   loop: "{{ range(__keyops_revocations | length) | list }}"
   loop_control:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Sign the CSRs where the CA's key is
+- name: Sign the CSRs with the CA's key
   keyops.lifecycle.signed_certificates:
     key: "{{ __keyops_ca.key }}"
     key_passphrase: "{{ __keyops_ca.key_passphrase | default(omit) }}"

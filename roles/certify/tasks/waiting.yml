@@ -4,7 +4,7 @@
 ---
 # For the issuers that key_certificate cannot call itself. Takes __keyops_waiting_rows, its return value, and optionally
 # __keyops_recorded_keys, the items of key_archive whose records get the new certificates.
-- name: Have each CA sign for all hosts at once
+- name: Submit the CSRs of all hosts in one batch per CA
   ansible.builtin.include_tasks: batches.yml
   when: __keyops_waiting_rows | selectattr('batch') | length > 0
 
@@ -25,6 +25,6 @@
       ansible.builtin.fail:
         msg: "No certificate for {{ __keyops_unsigned | join('; ') }}"
   always:
-    - name: Forget them, for a play that runs the role again
+    - name: Clear the failures for the next run of the role
       ansible.builtin.set_fact:
         __keyops_unsigned: []

@@ -5,27 +5,27 @@
 
 argument_specs:
   main:
-    short_description: Decrypt a departed owner's mail and files into a sealed folder
+    short_description: Decrypt a departed owner's mail and files into a sealed directory
     description:
-      - Asks for all keys that the vault has of somebody, and says what to tell the agents. Once enough of them have approved,
-        the next run decrypts the data and seals the folder. A run after that finds nothing to do.
-      - The keys are in memory only. The folder has mode 0700, its files 0400, and a summary that the requester signs. It
-        names the request, the keys, the agents who approved, the SHA-256 of every file that was read and written, and what
-        could not be decrypted.
+      - Requests all archived keys of one owner, and shows what to tell the agents. Once a quorum has approved, the next run
+        decrypts the data and seals the output directory. Later runs change nothing.
+      - The keys exist only in memory. The directory has mode 0700 and its files have mode 0400. A summary, signed by the
+        requester, lists the recovery request, the keys, the approving agents, the SHA-256 digest of every file read and written,
+        and the items that could not be decrypted.
     options:
       keyops_data_owner:
-        description: The person or service whose data it is, as the keys were archived.
+        description: The owner of the data, as recorded when the keys were archived.
         type: str
         required: true
       keyops_vault:
-        description: The vault, as in the modules. Needed when anything is archived or a signing key is made.
+        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_reason:
-        description: Why the keys are needed. The agents decide by it.
+        description: Why the keys are needed. The agents read it before they approve.
         type: str
         required: true
       keyops_requester_key:
-        description: Path of the requester's signing key on the host. It signs the request and the summary.
+        description: Path of the requester's signing key on the host. It signs the recovery request and the summary.
         type: str
       keyops_requester_certificate:
         description: The requester's certificate, as PEM text or as an absolute path on the host.
@@ -35,42 +35,41 @@ argument_specs:
         type: str
         no_log: true
       keyops_expires_in:
-        description: How long the request is open.
+        description: How long the recovery request is valid.
         type: str
         default: 24h
       keyops_data_folder:
-        description: >-
-          Absolute path of the folder on the host that is made and sealed. What is there already must be of this case.
+        description:
+          - Absolute path of the directory on the host to create and seal. Any existing content must belong to the same recovery.
         type: path
         required: true
       keyops_data_sources:
         description:
-          - What is decrypted, with the members of C(sources[]) of the module data_recovery. C(src) is on the host, and
-            C(dest) is below C(keyops_data_folder).
+          - The data to decrypt, as in C(sources[]) of the module data_recovery. C(src) is on the host, and C(dest) is below
+            C(keyops_data_folder).
         type: list
         elements: dict
         required: true
       keyops_data_wait:
         description:
-          - How many seconds to wait for the approvals. Without waiting, the run that asks ends with that, and one that finds
-            too few approvals fails.
+          - Seconds to wait for the approvals. With V(0), the first run stops after creating the recovery request, and a later run
+            fails if there are too few approvals.
         type: int
         default: 0
       keyops_data_on_missing_key:
-        description: What happens when the agents' shares give back only some of the keys, as in the module data_recovery.
+        description: What to do if the approvals recover only some of the keys, as in the module data_recovery.
         type: str
         choices: [fail, report]
         default: fail
       keyops_agent_files:
-        description: Folder on the controller for agents who reach no vault, as C(agent_files) of the modules.
+        description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
         type: str
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make the request
+- name: Create the recovery request
   keyops.lifecycle.recovery_request:
     vault: "{{ keyops_vault }}"
     key_owner: "{{ keyops_data_owner }}"
@@ -16,7 +16,7 @@
   register: keyops_request
 
 # They may be copied while the agents decide, so one that is missing is no error yet.
-- name: Look for the sources
+- name: Check that the sources exist
   ansible.builtin.stat:
     path: "{{ item | regex_replace('(?<=.)/+$', '') }}"
     get_checksum: false
@@ -24,7 +24,7 @@
   loop: "{{ __keyops_data_places | selectattr('src', 'defined') | map(attribute='src') }}"
   register: __keyops_data_looked
 
-- name: Say what to tell the agents
+- name: Show what to tell the agents
   ansible.builtin.debug:
     msg: "{{ __keyops_data_lines + __keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}"
   vars:
@@ -36,5 +36,5 @@
       - "{{ __keyops_data_next }}"
     __keyops_data_absent: "{{ __keyops_data_looked.results | rejectattr('stat.exists') | map(attribute='item') }}"
     __keyops_data_next: >-
-      {{ 'This run waits for them.' if keyops_data_wait | int > 0 else
-         'Run this again when they have.' if keyops_request is changed else 'This run needs their approvals.' }}
+      {{ 'This run waits for their approvals.' if keyops_data_wait | int > 0 else
+         'Run this again when they have approved.' if keyops_request is changed else 'This run needs their approvals.' }}

@@ -31,7 +31,7 @@
 
 - name: Recover the data
   block:
-    - name: Decrypt, and seal the folder
+    - name: Decrypt the data, and seal the directory
       keyops.lifecycle.data_recovery:
         vault: "{{ keyops_vault }}"
         request_id: "{{ __keyops_data_request }}"

@@ -8,38 +8,38 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: See that the vault is known
+- name: Require keyops_vault
   ansible.builtin.assert:
     that: keyops_vault is defined
-    fail_msg: Needed is keyops_vault, with a credential that may ask for keys and restore them.
+    fail_msg: Set keyops_vault, with a credential that may request and restore keys.
     quiet: true
 
-- name: Have a requester's key and certificate
+- name: Ensure that the requester has a key and a certificate
   ansible.builtin.include_role:
     name: keyops.lifecycle.recovery
     tasks_from: requester.yml
     public: true
 
 # Whose signature it is, data_recovery judges below: the requester's, or by the event log that of a key that was replaced.
-- name: Look whether the folder is sealed already
+- name: Check whether the directory is already sealed
   keyops.lifecycle.data_recovery_info:
     folders:
       - folder: "{{ keyops_data_folder }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_data_found
 
-- name: See that the folder is of this case, and as it was sealed
+- name: Check that the sealed directory is unmodified and belongs to this owner
   ansible.builtin.assert:
     that:
       - __keyops_data_before.sound
       - __keyops_data_before.key_owner == keyops_data_owner
     fail_msg: >-
-      {{ keyops_data_folder }} was sealed{{ ' and is not as it was: ' ~ __keyops_data_before.problems | join('; ')
-      if __keyops_data_before.problems else ' for another owner. Name another folder' }}.
+      {{ keyops_data_folder }} was sealed{{ ' and has since been modified: ' ~ __keyops_data_before.problems | join('; ')
+      if __keyops_data_before.problems else ' for another owner. Choose another keyops_data_folder' }}.
     quiet: true
   when: __keyops_data_before.sealed
 
-- name: Ask for the keys
+- name: Request the keys
   ansible.builtin.include_tasks: ask.yml
   when:
     - not (__keyops_data_done | bool)
@@ -53,7 +53,7 @@
     - __keyops_data_request | length > 0
     - keyops_data_wait | int > 0 or keyops_request | default({}) is not changed
 
-- name: Say what the folder has
+- name: Report the contents of the directory
   ansible.builtin.include_tasks: tell.yml
 
 - name: Warn of mistakes in the inventory

@@ -5,48 +5,46 @@
 
 argument_specs:
   main:
-    short_description: Hand keys to their owners, then remove them from the enrolment station
+    short_description: Deliver keys to their owners, then remove them from the enrolment station
     description:
-      - Exports the keys, and when that is done removes them from the host where they are. A nonsigning key is removed only
-        when its archive is confirmed, as private_key does it with C(state=absent). A key that key_export judged to sign
-        goes when it is in its token, also when it carries no usage itself.
-      - The certificates of keys that the same cards have made (C(keyops_keys)) are put beside them.
+      - Exports the keys, then removes them from the host. A nonsigning key is removed only after its archive is confirmed, as
+        with C(state=absent) of the module private_key. A key that key_export classified as a signing key is removed once it is on
+        its token, even if no usage is stored in the key.
+      - The certificates of keys that were generated on the same cards (C(keyops_keys)) are also written to the cards.
     options:
       keyops_exports:
-        description: What to hand over, as in C(exports) of the module key_export.
+        description: The keys to deliver, as in C(exports) of the module key_export.
         type: list
         elements: dict
         default: []
       keyops_keys:
         description:
-          - The host's keys. Each item has the members of C(keys[]) of the modules private_key, key_archive and csr,
-            all beside each other.
-          - C(archive) (default true) says whether a nonsigning key is archived.
-          - C(request) makes a certificate request, with the members of C(keys[]) of the module csr but C(key),
-            C(usage) and C(passphrase).
-          - C(certificate) is the path of its certificate. Without it, that of a request C(mail.csr) is C(mail.pem).
-            C(issuer) says who issues it, like C(keyops_issuer) of the role certify.
+          - The host's keys. Each item combines the options of C(keys[]) of the modules private_key, key_archive and csr.
+          - C(archive) (default true) controls whether a nonsigning key is archived.
+          - C(request) creates a CSR. It takes the options of C(keys[]) of the module csr, except C(key), C(usage) and
+            C(passphrase).
+          - C(certificate) is the path of the certificate; for the CSR C(mail.csr), the default is C(mail.pem). C(issuer)
+            overrides C(keyops_issuer) of the role certify for this key.
         type: list
         elements: dict
         default: []
       keyops_issuer:
         description:
-          - Who certifies the keys that have a C(request). An item of C(keyops_keys) may have an C(issuer) of its own,
-            and with C(issuer=false) it has none. Without an issuer, certificates come by other ways.
-          - It has exactly one member, which is C(acme), C(pki), C(authority) or C(tasks).
-          - C(acme) is an ACME server, with the members of the option C(acme) of the module acme_order.
-          - C(pki) is a PKI engine of a vault server. It has C(role), and may have C(mount) (V(pki) without it),
-            C(days), and C(vault), another server or credential than C(keyops_vault).
-          - C(authority) is a key in a file or on a token. It has C(key) and C(certificate), and may have
-            the other options of the module signed_certificates, except C(requests). C(host)
-            names the host of the inventory where they are, which is the controller without it.
-          - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
-            C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.
+          - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
+            with C(issuer=false). Without an issuer, you obtain the certificates yourself.
+          - Set exactly one of C(acme), C(pki), C(authority) and C(tasks).
+          - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
+          - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
+            C(vault) for a server or credential other than C(keyops_vault).
+          - C(authority) is a CA whose key is in a file or on a token. It requires C(key) and C(certificate), and accepts the
+            other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
+            key; the default is the controller.
+          - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
+            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
         type: dict
         default: {}
       keyops_receipts:
-        description: >-
-          Folder on the station for a receipt of each card, which its owner signs. Without it, none is written.
+        description: Directory on the station for one receipt per card, which the owner signs. If empty, no receipts are written.
         type: str
         default: ""
       keyops_remove_delivered:
@@ -57,21 +55,20 @@ argument_specs:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str
       keyops_vault:
-        description: The vault, as in the modules. Needed when anything is archived or a signing key is made.
+        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_policy:
         description:
-          - A policy, as in the option C(policy) of the modules, a dictionary or the name of a built-in profile. What
-            breaks one of its rules is refused.
-          - Without it, nothing is compared with a policy.
+          - The policy to enforce, as in the option C(policy) of the modules. It is a dictionary or the name of a built-in
+            profile.
+          - If unset, no policy is checked.
         type: raw
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Hand keys to their owners, then remove them from the enrolment station
+  description: Deliver keys to their owners, then remove them from the enrolment station
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

@@ -3,12 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # For the roles that make and archive keys: what this role has handed over and removed does not belong here any more.
-- name: See which keys their owners have already
+- name: Find the keys that were already delivered
   keyops.lifecycle.key_export_info:
     keys: "{{ keyops_exports | keyops.lifecycle.exported_keys }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_exported
 
-- name: Leave them out
+- name: Record the delivered keys
   ansible.builtin.set_fact:
     __keyops_delivered_keys: "{{ __keyops_exported.results | selectattr('state', 'eq', 'delivered') | map(attribute='key') | list }}"

@@ -10,7 +10,7 @@
 
 - name: Export the keys
   block:
-    - name: Hand the keys over
+    - name: Export the keys to their owners
       keyops.lifecycle.key_export:
         exports: "{{ keyops_exports }}"
         key_owner: "{{ keyops_key_owner }}"
@@ -25,7 +25,7 @@
       changed_when: true
       when: __keyops_delivered.failed | default(false) and __keyops_delivered.changed | default(false)
 
-- name: Put the certificates beside the keys on the cards
+- name: Write the certificates to the cards
   keyops.lifecycle.hsm_certificate:
     keys: "{{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
@@ -42,7 +42,7 @@
     loop_var: __keyops_card
   when: keyops_receipts | length > 0
 
-- name: Remove what was handed over
+- name: Remove the delivered keys
   keyops.lifecycle.private_key:
     keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results) }}"
     vault: "{{ keyops_vault | default(omit) }}"

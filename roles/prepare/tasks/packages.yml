@@ -2,20 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Learn which package manager and which Python the host has
+- name: Detect the package manager and Python
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", pkg_mgr, python]  # not the environment, which may hold a credential
   when: ansible_facts.pkg_mgr is not defined or ansible_facts.python is not defined
 
-- name: See whether the names of the packages are known
+- name: Check that the package names are known
   ansible.builtin.assert:
     that: keyops_packages is defined or ansible_facts.pkg_mgr in __keyops_distributions
     fail_msg: >-
-      The names of the packages are not known for this host's package manager ({{ ansible_facts.pkg_mgr }}), only for
-      {{ __keyops_distributions | join(', ') }}. Name those of cryptography and pycryptodomex in keyops_packages.
+      The package names are not known for this host's package manager ({{ ansible_facts.pkg_mgr }}), only for
+      {{ __keyops_distributions | join(', ') }}. List the packages for cryptography and pycryptodomex in keyops_packages.
     quiet: true
 
-- name: Install the packages, or say what helps
+- name: Install the packages, and explain a failure
   block:
     - name: Install the packages
       ansible.builtin.package:
@@ -23,15 +23,15 @@
         state: present
       become: true
   rescue:
-    - name: Say what helps
+    - name: Explain the failure
       ansible.builtin.fail:
         msg: >-
           {{ __keyops_to_install | join(', ') }} cannot be installed: {{ ansible_failed_result.msg | default('see above') }}.
           {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
-          Packages of other names go into keyops_packages and keyops_token_packages.
+          To use other package names, set keyops_packages and keyops_token_packages.
 
 # A host may have several Pythons, and Ansible may have found another than the one that the packages are for.
-- name: See whether the Python of the modules has the libraries
+- name: Check that the modules' Python interpreter can import the libraries
   ansible.builtin.command:
     argv: ["{{ ansible_facts.python.executable }}", -c, "import {{ __keyops_needed }}"]
   register: __keyops_imported
@@ -41,9 +41,9 @@
   vars:
     __keyops_needed: "cryptography{{ '' if keyops_packages is defined else ', Cryptodome' }}"
 
-- name: Refuse a Python that has them not
+- name: Fail if the interpreter cannot import the libraries
   ansible.builtin.fail:
     msg: >-
-      {{ ansible_facts.python.executable }}, with which the modules run on this host, does not find the libraries that
+      {{ ansible_facts.python.executable }}, which runs the modules on this host, cannot import the libraries that
       were installed. Set ansible_python_interpreter to the system's own Python (/usr/bin/python3) for this host.
   when: __keyops_imported.rc | default(0) != 0

@@ -7,14 +7,14 @@
   vars:
     __keyops_to_install: "{{ (__keyops_libraries + __keyops_token_packages) | unique }}"
 
-- name: Make a virtual environment that sees the system's packages
+- name: Create a virtual environment with access to the system's packages
   ansible.builtin.command:
     argv: ["{{ keyops_system_python }}", -m, venv, --system-site-packages, "{{ __keyops_token_venv }}"]
     creates: "{{ keyops_token_python }}"
   become: true
 
 # A question, not a step: what it fails with decides whether the next task installs anything.
-- name: See whether python-pkcs11 is installed
+- name: Check whether python-pkcs11 is installed
   ansible.builtin.command:
     argv: ["{{ keyops_token_python }}", -c, import pkcs11]
   register: __keyops_pkcs11

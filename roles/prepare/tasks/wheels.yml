@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make a folder for the wheels
+- name: Create a directory for the wheels
   ansible.builtin.file:
     path: "{{ __keyops_wheels_on_host }}"
     state: directory
@@ -11,7 +11,7 @@
   when: keyops_wheels is defined
 
 # For a host that reaches no package index.
-- name: Carry the wheels to the host
+- name: Copy the wheels to the host
   ansible.builtin.copy:
     src: "{{ keyops_wheels }}/"
     dest: "{{ __keyops_wheels_on_host }}"

@@ -6,10 +6,10 @@
 __keyops_distributions:
   apt:
     packages: [python3-cryptography, python3-pycryptodome]  # which has the namespace Cryptodome there
-    remedy: The host's lists of packages may be missing or old; apt-get update renews them.
+    remedy: The host's package lists may be missing or outdated; run apt-get update.
   dnf: &dnf
     packages: [python3-cryptography, python3-pycryptodomex]
-    remedy: On RHEL and its relatives, python3-pycryptodomex is in EPEL, which the host must have (package epel-release).
+    remedy: On RHEL and its derivatives, python3-pycryptodomex is in EPEL, which must be enabled (package epel-release).
   dnf5: *dnf
   zypper:
     packages:

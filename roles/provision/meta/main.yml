@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Generate keys, archive the nonsigning ones, then have certificates issued
+  description: Generate keys, archive the nonsigning ones, then obtain certificates
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

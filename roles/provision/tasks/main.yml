@@ -11,11 +11,11 @@
 
 - name: Provision
   block:
-    - name: Make the pass
+    - name: Process the keys
       ansible.builtin.import_tasks: keys.yml
       when: not (__keyops_prepares | bool)
   always:
-    - name: Do the work that needs tasks of its own
+    - name: Run the steps that require further tasks
       ansible.builtin.include_tasks: rest.yml
       when: >-
         (__keyops_provisioned is skipped and __keyops_prepares | bool)

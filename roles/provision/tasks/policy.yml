@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Before anything is generated: csr would notice only keys that want a certificate.
-- name: Refuse keys that the policy wants archived and that nobody archives
+- name: Fail if the policy requires archiving a key that would not be archived
   ansible.builtin.assert:
     that: __keyops_unarchived | length == 0
     fail_msg: >-
-      The policy wants these keys archived, and nobody would do it: {{ __keyops_unarchived | join(', ') }}. Give
-      keyops_recovery_groups, and remove archive: false from these keys in keyops_keys; or let the policy allow it.
+      The policy requires archiving these keys, but they would not be archived: {{ __keyops_unarchived | join(', ') }}. Set
+      keyops_recovery_groups and remove archive: false from these keys in keyops_keys, or change the policy.
     quiet: true
   when: keyops_policy is defined

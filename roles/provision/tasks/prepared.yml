@@ -12,11 +12,11 @@
   register: __keyops_made_tokens
   when: keyops_tokens | length > 0
 
-- name: Leave out the keys that were delivered
+- name: Skip the keys that were delivered
   ansible.builtin.include_role:
     name: keyops.lifecycle.deliver
     tasks_from: delivered.yml
   when: __keyops_delivers | bool
 
-- name: Make the pass
+- name: Process the keys
   ansible.builtin.import_tasks: keys.yml

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Prepare and finish the pass
+- name: Run the remaining steps
   block:
-    - name: Make the pass on a host that needs preparation
+    - name: Prepare the host, and process its keys
       ansible.builtin.include_tasks: prepared.yml
       when: __keyops_provisioned is skipped
   always:
@@ -16,7 +16,7 @@
 
     - name: Certify, and notify the services even if some certificates were refused
       block:
-        - name: Get the certificates that need tasks
+        - name: Obtain the certificates that require further tasks
           ansible.builtin.include_role:
             name: keyops.lifecycle.certify
             tasks_from: waiting.yml

@@ -5,24 +5,23 @@
 
 argument_specs:
   main:
-    short_description: Give a host back its lost keys
+    short_description: Restore a host's lost keys
     description:
-      - The first run asks for every archived key that the host has lost. When the recovery agents have approved, the next
-        run puts the keys back, with the modes, owners and certificates that C(keyops_keys) names.
-      - C(tasks_from=request.yml) only asks, C(tasks_from=recover.yml) only puts back what the request C(keyops_request_id)
-        asks for.
-      - The key that signs the requests is made where there is none, with a self-signed certificate, which is renewed before
-        it ends. A key of your own stays, and so does an authority's certificate.
+      - The first run requests every archived key that the host has lost. When the recovery agents have approved, the next run
+        restores the keys, with the modes, owners and certificates from C(keyops_keys).
+      - C(tasks_from=request.yml) only creates the recovery request. C(tasks_from=recover.yml) only restores the keys of
+        C(keyops_request_id).
+      - If the requester's signing key does not exist, it is generated with a self-signed certificate, which is renewed before it
+        expires. An existing key and a CA-issued certificate are kept.
     options:
       keyops_keys:
         description:
-          - The host's keys. Each item has the members of C(keys[]) of the modules private_key, key_archive and csr,
-            all beside each other.
-          - C(archive) (default true) says whether a nonsigning key is archived.
-          - C(request) makes a certificate request, with the members of C(keys[]) of the module csr but C(key),
-            C(usage) and C(passphrase).
-          - C(certificate) is the path of its certificate. Without it, that of a request C(mail.csr) is C(mail.pem).
-            C(issuer) says who issues it, like C(keyops_issuer) of the role certify.
+          - The host's keys. Each item combines the options of C(keys[]) of the modules private_key, key_archive and csr.
+          - C(archive) (default true) controls whether a nonsigning key is archived.
+          - C(request) creates a CSR. It takes the options of C(keys[]) of the module csr, except C(key), C(usage) and
+            C(passphrase).
+          - C(certificate) is the path of the certificate; for the CSR C(mail.csr), the default is C(mail.pem). C(issuer)
+            overrides C(keyops_issuer) of the role certify for this key.
         type: list
         elements: dict
         default: []
@@ -33,37 +32,37 @@ argument_specs:
         description: The inventory name under which a renamed host archived its keys. It is then the default key owner, too.
         type: str
       keyops_vault:
-        description: The vault, as in the modules. Needed when anything is archived or a signing key is made.
+        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_reason:
-        description: Why the keys are needed. The agents decide by it.
+        description: Why the keys are needed. The agents read it before they approve.
         type: str
         required: true
       keyops_expires_in:
-        description: How long the request is open.
+        description: How long the recovery request is valid.
         type: str
         default: 24h
       keyops_request_places:
-        description: >-
-          Asks for the lost keys of these places only, a list of key references, or a text with commas between them. The
-          default is every lost key whose place C(keyops_keys) names.
+        description:
+          - Request only the lost keys at these locations, given as a list or a comma-separated string of paths or URIs. The
+            default is every lost key in C(keyops_keys).
         type: raw
       keyops_request_key_ids:
-        description: Asks for these archived keys, lost or not.
+        description: Request these archived keys, whether or not they are lost.
         type: list
         elements: str
         default: []
       keyops_request_keys:
-        description: Asks for these keys, each with C(key_id), the place C(key) that it goes to, and the C(pin) of its token.
+        description: Request these keys, each with C(key_id), its destination C(key), and the C(pin) of its token.
         type: list
         elements: dict
         default: []
       keyops_request_all:
-        description: Asks for every key that was ever archived for C(keyops_key_owner).
+        description: Request every key that was ever archived for C(keyops_key_owner).
         type: bool
         default: false
       keyops_requester_key:
-        description: Path of the requester's signing key on the host. It signs the request and the summary.
+        description: Path of the requester's signing key on the host. It signs the recovery request and the summary.
         type: str
       keyops_requester_certificate:
         description: The requester's certificate, as PEM text or as an absolute path on the host.
@@ -77,25 +76,24 @@ argument_specs:
         type: str
         no_log: true
       keyops_request_id:
-        description: The request whose keys are put back. The role finds the open one by itself.
+        description: The recovery request whose keys are restored. By default the role finds the pending one.
         type: str
       keyops_recover_keys:
-        description: Keys and places, as C(keys) of the module key_recovery, in place of those that the request names.
+        description: Keys and their destinations, as in C(keys) of the module key_recovery. Overrides those in the recovery request.
         type: list
         elements: dict
       keyops_recover_into:
-        description: A folder for all keys of the request and their certificates, as C(into) of the module key_recovery.
+        description: One directory for all requested keys and their certificates, as in C(into) of the module key_recovery.
         type: dict
       keyops_agent_files:
-        description: Folder on the controller for agents who reach no vault, as C(agent_files) of the modules.
+        description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
         type: str
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Give a host back its lost keys
+  description: Restore a host's lost keys
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

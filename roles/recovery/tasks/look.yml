@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Look at what the host has lost
+- name: Find the host's lost keys
   keyops.lifecycle.lost_key_info:
     vault: "{{ keyops_vault }}"
     places: "{{ __keyops_wanted_places if keyops_request_places is defined else omit }}"
@@ -12,6 +12,6 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_known
 
-- name: Show what each key is
+- name: Show the state of each key
   ansible.builtin.debug:
     msg: "{{ __keyops_known.results | map(attribute='text') | list or [__keyops_known.unknown_host or 'No archived key belongs on this host.'] }}"

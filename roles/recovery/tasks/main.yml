@@ -10,31 +10,31 @@
 
 # The first run asks for the keys, and a later one puts them back. A kill anywhere leaves the request open, so that the next run
 # goes on with it.
-- name: Look at what the host has lost
+- name: Find the host's lost keys
   ansible.builtin.import_tasks: look.yml
 
 # Others may go through them, for services that own files in them. The vault knows these places, so none is mistyped.
-- name: Make the folders that the host had
+- name: Recreate the key directories
   ansible.builtin.file:
     path: "{{ item }}"
     state: directory
     mode: u+rwx
   loop: "{{ __keyops_lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
 
-- name: Ask for all of it
+- name: Request all lost keys
   ansible.builtin.include_tasks: request.yml
   when:
     - __keyops_lost | length > 0
     - __keyops_open | length == 0
 
-- name: Put the keys back
+- name: Restore the keys
   ansible.builtin.include_tasks: recover.yml
   vars:
     keyops_request_id: "{{ __keyops_open | last }}"
   when:
     - __keyops_open | length > 0
 
-- name: Fail where an archived key cannot be restored
+- name: Fail if an archived key cannot be restored
   ansible.builtin.fail:
     msg: "Not restored: {{ __keyops_blocked[:10] | map(attribute='text') | join('; ') }}"
   vars:

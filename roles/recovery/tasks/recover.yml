@@ -2,20 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Look up where the requested keys go
+- name: Look up the destinations of the requested keys
   keyops.lifecycle.key_archive_info:
     vault: "{{ keyops_vault }}"
     request_id: "{{ keyops_request_id }}"
   register: __keyops_requested
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
-- name: See that every key has a place on this host
+- name: Check that every key has a destination on this host
   ansible.builtin.assert:
     that: __keyops_placeless | length == 0
     fail_msg: >-
-      The request does not say where the key(s) {{ __keyops_placeless | join(', ') }} go, and no place that
-      {{ inventory_hostname }} archived them from stands in its keyops_keys. Name the keys and their places in
-      keyops_recover_keys, or a folder for all in keyops_recover_into.
+      The recovery request has no destination for the key(s) {{ __keyops_placeless | join(', ') }}, and keyops_keys of {{ inventory_hostname
+      }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one directory for all in
+      keyops_recover_into.
     quiet: true
   vars:
     __keyops_placeless: >-
@@ -24,7 +24,7 @@
 
 - name: Recover the keys
   block:
-    - name: Put the keys back
+    - name: Restore the keys
       keyops.lifecycle.key_recovery:
         vault: "{{ keyops_vault }}"
         request_id: "{{ keyops_request_id }}"
@@ -48,11 +48,11 @@
         __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
       when: keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
 
-- name: Say which certificates stay in the archive
+- name: Show which certificates were not restored
   ansible.builtin.debug:
     msg: >-
-      The archive also has certificates of {{ __keyops_without_file | join(', ') }}. To have them back, name a file with certificate
-      beside the key in keyops_keys, and run this again.
+      The archive also has certificates of {{ __keyops_without_file | join(', ') }}. To restore them, set certificate for these keys in
+      keyops_keys, and run this again.
   vars:
     __keyops_without_file: >-
       {{ keyops_recover_keys | default(__keyops_places) | rejectattr('certificate', 'defined')

@@ -2,31 +2,31 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: See that one choice of keys is made
+- name: Check the selection of keys
   ansible.builtin.assert:
     that:
       - not (keyops_request_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
       - keyops_request_places is undefined or __keyops_wanted_places | length > 0
     fail_msg: >-
-      keyops_request_all, every key of the owner, goes with no other choice of keys, and keyops_request_places has at least
-      one place.
+      keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or keyops_request_keys, and
+      keyops_request_places must not be empty.
     quiet: true
 
-- name: Have a requester's key and certificate
+- name: Ensure that the requester has a key and a certificate
   ansible.builtin.import_tasks: requester.yml
 
-- name: Look at what the host has lost
+- name: Find the host's lost keys
   ansible.builtin.include_tasks: look.yml
   when: __keyops_asks_for_lost | bool
 
-- name: See that what is asked for is lost
+- name: Check that the requested keys are lost
   ansible.builtin.assert:
     that: __keyops_not_lost | length == 0 and __keyops_lost | length > 0
     fail_msg: >-
       {{ (__keyops_not_lost | join('; ')) or (__keyops_known.unknown_host or '').rstrip('.')
-         or ('Nothing is lost that keyops_keys of ' ~ inventory_hostname ~ ' names') }}.
-      Nothing was asked for. A key that was delivered or removed here is not lost: name its place in keyops_request_places.
-      keyops_request_key_ids asks for any archived key, and keyops_request_keys for one that goes to another place.
+         or ('No key in keyops_keys of ' ~ inventory_hostname ~ ' is lost') }}.
+      Nothing was requested. A key that was delivered or removed does not count as lost: give its location in keyops_request_places. Use
+      keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key to another location.
     quiet: true
   vars:
     __keyops_not_lost: >-
@@ -34,7 +34,7 @@
          if keyops_request_places is defined else [] }}
   when: __keyops_asks_for_lost | bool
 
-- name: Make the request
+- name: Create the recovery request
   keyops.lifecycle.recovery_request:
     vault: "{{ keyops_vault }}"
     keys: "{{ omit if keyops_request_all | bool else __keyops_wanted }}"
@@ -54,7 +54,7 @@
       {{ keyops_request_keys + (__keyops_lost_wanted | keyops.lifecycle.keys_to_request(__keyops_listed, __keyops_named_ids)) }}
   register: keyops_request
 
-- name: Say what to tell the agents
+- name: Show what to tell the agents
   ansible.builtin.debug:
     msg:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
@@ -63,9 +63,9 @@
       - "ID file:    {{ keyops_request.id_file | default('(none)') }}"
       - Tell the agents the code by telephone or in a meeting (for the playbook approve, the ID and the owner).
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
-        + __keyops_former | map('regex_replace', '^', 'For a former agent, if the agents of today cannot open the keys: ') | list) | join('; ')
+        + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
         or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'
-        else 'The files for the agents come into ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
+        else 'The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
         else 'Run the playbook agents: it writes their letters.') }}"
   vars:
     __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # A key on a token, and a certificate that is given as text, are the user's own affair.
-- name: Have a requester's key and certificate in files
+- name: Prepare the requester's key and certificate files
   when:
     - not keyops_requester_key.startswith('pkcs11:')
     - keyops_requester_certificate.startswith('/')
@@ -15,7 +15,7 @@
         get_mime: false
       register: __keyops_requester_found
 
-    - name: Make the key
+    - name: Generate the key
       keyops.lifecycle.private_key:
         keys:
           - key: "{{ keyops_requester_key }}"
@@ -25,7 +25,7 @@
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       when: not __keyops_requester_found.stat.exists
 
-    - name: Have a valid certificate
+    - name: Ensure that the certificate is valid
       keyops.lifecycle.requester_certificate:
         key: "{{ keyops_requester_key }}"
         passphrase: "{{ keyops_requester_passphrase | default(omit) }}"

@@ -4,32 +4,31 @@
 ---
 argument_specs:
   main:
-    short_description: Report the last audit as one page, and for machines
+    short_description: Report the last audit as HTML, SARIF and metrics
     description:
-      - Writes what the role audit has kept as one page (C(report.html), which works offline and has everything in it), and
-        as C(audit.sarif) (SARIF 2.1.0) and metrics for Prometheus' textfile collector. C(audit.json) lies beside them.
+      - Writes the result of the role audit as a self-contained page (C(report.html)), as C(audit.sarif) (SARIF 2.1.0), and as
+        metrics for the Prometheus textfile collector. By default they are in the same directory as C(audit.json).
     options:
       keyops_audit_dir:
         description:
-          - Folder on the controller for C(audit.json), the summaries in C(history), and the head of the event log, an
-            absolute path. The default is C(keyops-audit) beside the inventory, also where that is a folder.
-          - It must be given where the inventory is no file, and must not lie in a folder that is the inventory, since Ansible
-            reads all files there.
+          - Absolute path of the directory on the controller for C(audit.json), the summaries in C(history), and the head of the
+            event log. The default is C(keyops-audit) next to the inventory file or directory.
+          - Required if the inventory is not a file or directory. It must be outside an inventory directory, because Ansible reads
+            all files there.
         type: path
       keyops_report_dir:
-        description: Folder on the controller for the report. The default is C(keyops_audit_dir).
+        description: Directory on the controller for the report. The default is C(keyops_audit_dir).
         type: path
       keyops_report_title:
         description: Title of the page.
         type: str
         default: Private keys of the fleet
       keyops_report_metrics_file:
-        description: File on the controller for the metrics. Its name ends with C(.prom).
+        description: File on the controller for the metrics. Its name must end with C(.prom).
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Report the last audit as one page, and for machines
+  description: Report the last audit as HTML, SARIF and metrics
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

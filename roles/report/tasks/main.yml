@@ -8,7 +8,7 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: See where the report goes
+- name: Check the output directories
   ansible.builtin.include_role:
     name: keyops.lifecycle.audit
     tasks_from: folder.yml

@@ -5,42 +5,41 @@
 
 argument_specs:
   main:
-    short_description: Replace keys by new ones, archived and certified first
+    short_description: Rotate keys, archiving and certifying the new ones first
     description:
-      - Per key that is due, a new key is made, archived and certified beside the old one, takes its place, and the
-        services are told. An old key that decrypts stays for reading until its time is over; one that signs is destroyed.
-      - A run that is interrupted anywhere is finished by the next one.
-      - A key on a card that C(keyops_exports) names gets its new certificate there.
+      - For each key that is due, a new key is generated, archived and certified. It then replaces the old key, and the services
+        are notified. An old decryption key is kept for its retention period; an old signing key is destroyed.
+      - The next run completes an interrupted one.
+      - For a key on a card that is listed in C(keyops_exports), the new certificate is written to the card.
     options:
       keyops_keys:
         description:
-          - The host's keys. Each item has the members of C(keys[]) of the modules private_key, key_archive and csr,
-            all beside each other.
-          - C(archive) (default true) says whether a nonsigning key is archived.
-          - C(request) makes a certificate request, with the members of C(keys[]) of the module csr but C(key),
-            C(usage) and C(passphrase).
-          - C(certificate) is the path of its certificate. Without it, that of a request C(mail.csr) is C(mail.pem).
-            C(issuer) says who issues it, like C(keyops_issuer) of the role certify.
+          - The host's keys. Each item combines the options of C(keys[]) of the modules private_key, key_archive and csr.
+          - C(archive) (default true) controls whether a nonsigning key is archived.
+          - C(request) creates a CSR. It takes the options of C(keys[]) of the module csr, except C(key), C(usage) and
+            C(passphrase).
+          - C(certificate) is the path of the certificate; for the CSR C(mail.csr), the default is C(mail.pem). C(issuer)
+            overrides C(keyops_issuer) of the role certify for this key.
         type: list
         elements: dict
         default: []
       keyops_issuer:
         description:
-          - Who certifies the keys that have a C(request). An item of C(keyops_keys) may have an C(issuer) of its own,
-            and with C(issuer=false) it has none. Without an issuer, certificates come by other ways.
-          - It has exactly one member, which is C(acme), C(pki), C(authority) or C(tasks).
-          - C(acme) is an ACME server, with the members of the option C(acme) of the module acme_order.
-          - C(pki) is a PKI engine of a vault server. It has C(role), and may have C(mount) (V(pki) without it),
-            C(days), and C(vault), another server or credential than C(keyops_vault).
-          - C(authority) is a key in a file or on a token. It has C(key) and C(certificate), and may have
-            the other options of the module signed_certificates, except C(requests). C(host)
-            names the host of the inventory where they are, which is the controller without it.
-          - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
-            C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.
+          - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
+            with C(issuer=false). Without an issuer, you obtain the certificates yourself.
+          - Set exactly one of C(acme), C(pki), C(authority) and C(tasks).
+          - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
+          - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
+            C(vault) for a server or credential other than C(keyops_vault).
+          - C(authority) is a CA whose key is in a file or on a token. It requires C(key) and C(certificate), and accepts the
+            other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
+            key; the default is the controller.
+          - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
+            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
         type: dict
         default: {}
       keyops_exports:
-        description: What to hand over, as in C(exports) of the module key_export.
+        description: The keys to deliver, as in C(exports) of the module key_export.
         type: list
         elements: dict
         default: []
@@ -48,10 +47,10 @@ argument_specs:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str
       keyops_vault:
-        description: The vault, as in the modules. Needed when anything is archived or a signing key is made.
+        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_recovery_groups:
-        description: The recovery groups, as in the module key_archive. Without any, nothing is archived.
+        description: The recovery groups, as in the module key_archive. If empty, nothing is archived.
         type: list
         elements: dict
         default: []
@@ -61,61 +60,59 @@ argument_specs:
         default: 2
       keyops_policy:
         description:
-          - A policy, as in the option C(policy) of the modules, a dictionary or the name of a built-in profile. What
-            breaks one of its rules is refused.
-          - Without it, nothing is compared with a policy.
+          - The policy to enforce, as in the option C(policy) of the modules. It is a dictionary or the name of a built-in
+            profile.
+          - If unset, no policy is checked.
         type: raw
       keyops_on_refusal:
-        description: What happens when a key may not be archived, V(fail) or V(skip).
+        description: Whether to V(fail) or V(skip) when a key is not eligible for archiving.
         type: str
         choices: [fail, skip]
         default: fail
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_rotate_only:
-        description: >-
-          Paths of the keys that are looked at, as they stand in C(keyops_keys). Empty means all that lie in files. One that
-          no host of the play has is an error.
+        description:
+          - Consider only the keys at these paths, written as in C(keyops_keys). If empty, all key files are considered. A path
+            that no host of the play has is an error.
         type: list
         elements: path
         default: []
       keyops_rotate_key_ids:
-        description: Keys that are to be rotated, by key ID, as the option C(key_ids) of the module key_rotation_info.
+        description: IDs of keys to rotate, as in C(key_ids) of the module key_rotation_info.
         type: list
         elements: str
         default: []
       keyops_rotate_before:
-        description: >-
-          Keys that were made before this moment, which has passed, are to be rotated (UTC, C(YYYY-MM-DDTHH:MM:SSZ)).
+        description: Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
         type: str
       keyops_rotate_ahead:
-        description: How long before its certificate or its period of use ends a key is due, for example V(30d) or V(2mo).
+        description: A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
         type: str
         default: 30d
       keyops_rotate_keep:
         description:
-          - How long an old key that decrypts stays on its host after it was replaced, for example V(90d).
-          - Without it, the policy's C(recipient_usage_period) decides, and without that it stays.
+          - How long an old decryption key is kept on its host after it was replaced, for example V(90d).
+          - The default is the policy's C(recipient_usage_period). If neither is set, the key is kept indefinitely.
         type: str
       keyops_rotation_certify:
         description:
-          - A file of tasks that has one certificate issued, as an absolute path on the controller. It is included per new
-            key with C(keyops_to_certify), which has C(key), C(key_id), C(usage), C(request) and C(certificate), the
-            path on the host where the certificate is expected.
-          - Without it, keys wait until somebody has put their certificates there.
+          - Absolute path of a task file on the controller that obtains one certificate. It is included for each new key with
+            C(keyops_to_certify), which has C(key), C(key_id), C(usage), C(request) and C(certificate), the path on the host where
+            the certificate is expected.
+          - Without it or an issuer, new keys wait until you have installed their certificates.
         type: path
       keyops_rotation_notify:
         description:
-          - A file of tasks that tells the services when a key or certificate has changed, as an absolute path on the controller.
-            It is included with C(keyops_switched), a list with C(key), C(key_id), C(old_key_id) and C(certificate). A new key with
-            its first certificate is left out.
+          - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
+            included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
+            with its first certificate is not listed.
           - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: See which certificates are missing
+- name: Find the missing certificates
   keyops.lifecycle.key_rotation_info:
     keys: "{{ __keyops_rotation_keys | selectattr('key', 'in', dict.fromkeys(__keyops_successors | map(attribute='place'))) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_successors_found
 
-- name: Have them issued
+- name: Run the tasks of keyops_rotation_certify
   ansible.builtin.include_tasks: "{{ keyops_rotation_certify }}"
   # A certificate that was refused stays, and is not ordered again (successor_certificates.py).
   loop: "{{ __keyops_successors_found.results | selectattr('state', 'eq', 'waiting') | rejectattr('problem', 'search', 'to order another$') }}"

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # An ID may be of another host. With serial, or without lockstep, only the hosts that answer last can tell.
-- name: Refuse key IDs that neither a host of the play nor the vault knows
+- name: Reject key IDs that neither a host of the play nor the vault knows
   ansible.builtin.assert:
     that: __keyops_unknown | length == 0
     fail_msg: >-

@@ -9,7 +9,7 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: See which keys are due
+- name: Find the keys that are due
   keyops.lifecycle.key_rotation_info:
     keys: "{{ __keyops_rotation_keys }}"
     key_ids: "{{ keyops_rotate_key_ids }}"

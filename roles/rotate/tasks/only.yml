@@ -3,12 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # A path may be of other hosts of the play only. A path of no host is a mistake, and nothing is rotated.
-- name: See that each path of keyops_rotate_only is one of keyops_keys
+- name: Check that each path of keyops_rotate_only is in keyops_keys
   ansible.builtin.assert:
     that: __keyops_unknown | length == 0
     fail_msg: >-
-      keyops_rotate_only: no item of keyops_keys is a key in the file {{ __keyops_unknown | join(', ') }}. Name paths as they
-      stand in keyops_keys.
+      keyops_rotate_only: keyops_keys has no key file {{ __keyops_unknown | join(', ') }}. Give the paths exactly as in keyops_keys.
     quiet: true
   vars:
     __keyops_elsewhere: >-

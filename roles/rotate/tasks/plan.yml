@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: See that each ID of keyops_rotate_key_ids exists
+- name: Check that each ID of keyops_rotate_key_ids exists
   ansible.builtin.include_tasks: key_ids.yml
   when: false in (keyops_rotation.key_ids | default({})).values()
 
-- name: Say which keys are due, and why
+- name: Show which keys are due, and why
   ansible.builtin.debug:
     msg: "{{ __keyops_due | items2dict('key', 'reasons') }}"
   vars:
@@ -19,7 +19,7 @@
     that: __keyops_shared | length == 0
     fail_msg: >-
       Other hosts of this play also use {{ __keyops_shared | map(attribute='key') | join(', ') }}, and rotating would give each host a key of its
-      own. If you want that, give split_shared: true; otherwise see docs/reference/rotation.md, Keys that hosts share.
+      own. If you want that, set split_shared: true; otherwise see docs/reference/rotation.md, Keys that hosts share.
     quiet: true
   vars:
     __keyops_kept_whole: >-

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Remove the old keys whose time is over
+- name: Remove the old keys whose retention period has passed
   keyops.lifecycle.private_key:
     keys: "{{ keyops_rotation.results | keyops.lifecycle.retired_keys(__keyops_rotation_keys) }}"
     vault: "{{ keyops_vault | default(omit) }}"

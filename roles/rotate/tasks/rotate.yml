@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: See that each path of keyops_rotate_only is one of keyops_keys
+- name: Check that each path of keyops_rotate_only is in keyops_keys
   ansible.builtin.include_tasks: only.yml
   when: keyops_rotate_only | length > 0
 
@@ -14,11 +14,11 @@
 - name: Report what is due
   ansible.builtin.import_tasks: plan.yml
 
-- name: Generate, archive and certify the new keys, and renew the certificates of keys that stay
+- name: Generate, archive and certify the new keys, and renew the certificates that are due
   ansible.builtin.include_tasks: successors.yml
   when: __keyops_successors | length > 0 or __keyops_renewed_keys | length > 0
 
-- name: Let them take their places, and notify the services
+- name: Switch to the new keys, and notify the services
   ansible.builtin.include_tasks: switch.yml
   when: __keyops_switching | bool
 
@@ -28,11 +28,11 @@
     tasks_from: update.yml
   when: __keyops_has_services | bool and not (__keyops_switching | bool)
 
-- name: Remove the old keys whose time is over
+- name: Remove the old keys whose retention period has passed
   ansible.builtin.include_tasks: retire.yml
   when: __keyops_retired | length > 0
 
-- name: Stop where a key is lost, shared, or cannot be renewed
+- name: Fail if a key is lost or shared, or its certificate cannot be renewed
   ansible.builtin.fail:
     msg: "{{ __keyops_left_undone | join('. ') }}"
   when: __keyops_left_undone | length > 0

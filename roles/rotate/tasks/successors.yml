@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # If an old key is refused, its successor is the remedy.
-- name: See that the records have the certificates of the old ones, wherever they may be archived
+- name: Archive the old keys and their certificates, where permitted
   keyops.lifecycle.key_archive:
     keys: "{{ __keyops_to_archive }}"
     key_owner: "{{ keyops_key_owner }}"
@@ -18,7 +18,7 @@
     __keyops_to_archive: "{{ keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_replaced)) | keyops.lifecycle.key_options('key_archive') }}"
   when: keyops_recovery_groups | length > 0 and __keyops_to_archive | length > 0
 
-- name: Make the pass
+- name: Process the keys
   vars:
     __keyops_passed: "{{ __keyops_successors + keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_renewed_paths)) | list }}"
     __keyops_recorded_keys: "{{ __keyops_passed | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
@@ -44,7 +44,7 @@
       changed_when: true
       when: __keyops_prepared_keys is failed and __keyops_prepared_keys is changed
 
-    - name: Get the certificates that need tasks
+    - name: Obtain the certificates that require further tasks
       ansible.builtin.include_role:
         name: keyops.lifecycle.certify
         tasks_from: waiting.yml

@@ -4,7 +4,7 @@
 ---
 - name: Switch the keys
   block:
-    - name: Let the new keys take their places
+    - name: Replace the old keys with the new ones
       keyops.lifecycle.key_rotation:
         keys: "{{ __keyops_rotation_keys }}"
         vault: "{{ keyops_vault | default(omit) }}"
@@ -19,7 +19,7 @@
       changed_when: true
       when: __keyops_switch.failed | default(false) and __keyops_switch.changed | default(false)
 
-- name: Archive what the new keys' records do not say yet, their certificates
+- name: Add the certificates to the archive records of the new keys
   keyops.lifecycle.key_archive:
     keys: "{{ __keyops_to_archive }}"
     key_owner: "{{ keyops_key_owner }}"
@@ -45,7 +45,7 @@
 - name: Run the handlers now
   ansible.builtin.meta: flush_handlers
 
-- name: Note that they know
+- name: Record that the handlers have run
   keyops.lifecycle.key_rotation:
     keys: "{{ __keyops_rotation_keys }}"
     state: announced
@@ -64,12 +64,12 @@
       {{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) | selectattr('key', 'in', dict.fromkeys(__keyops_there)) }}
   when: __keyops_on_cards | length > 0 and not ansible_check_mode
 
-- name: Say which keys still wait for a certificate
+- name: Show which keys are still waiting for a certificate
   ansible.builtin.debug:
     msg: "{{ __keyops_switch.results | selectattr('state', 'eq', 'waiting') | items2dict('key', 'problem') }}"
   when: __keyops_switch.results | selectattr('state', 'eq', 'waiting') | length > 0
 
-- name: Fail where a certificate is invalid, or the task file that gets certificates left none
+- name: Fail if a certificate is invalid, or keyops_rotation_certify provided none
   ansible.builtin.assert:
     that: __keyops_switch.results | selectattr('state', 'eq', 'waiting') | length == 0
     fail_msg: >-

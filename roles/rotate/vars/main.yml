@@ -25,7 +25,7 @@ __keyops_left_undone: >-
        | selectattr('reasons') | map(attribute='key')
        | product(['is due again, since this run only finished an earlier rotation. Run it once more']) | map('join', ' ') | list
      + __keyops_renewed_paths | difference(__keyops_renewed_keys | map(attribute='key'))
-       | product(['must be renewed, but has no request and issuer. Give them, or replace its certificate yourself']) | map('join', ' ') | list }}
+       | product(['must be renewed, but lacks request or issuer in keyops_keys. Set both, or replace its certificate yourself']) | map('join', ' ') | list }}
 # By the path of a key and of its successor, the certificate that an ACME order replaces.
 __keyops_renewal_ids: >-
   {{ keyops_rotation.results | default([]) | items2dict('key', 'renewal_id')

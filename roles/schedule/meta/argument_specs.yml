@@ -4,13 +4,13 @@
 ---
 argument_specs:
   main:
-    short_description: Archive keys and verify the event log again and again, with systemd or cron
+    short_description: Archive keys and verify the event log on a schedule, with systemd or cron
     description:
-      - Runs playbooks on the controller at given times, with systemd timers where systemd is PID 1, or else with cron.
-        Run the role on the controller, as root.
-      - A runner takes a lock, so that runs of a job do not overlap, bounds their time, keeps their log, and writes a
-        metric for the textfile collector of Prometheus' node exporter. It keeps the head of the event log and gives it
-        to the next run as C(keyops_expected_heads), so that a log whose end was cut off is found out.
+      - Runs playbooks on the controller on a schedule, with systemd timers if systemd is PID 1, and otherwise with cron. Run the
+        role on the controller, as root.
+      - A runner prevents overlapping runs of a job, enforces a timeout, keeps a log, and writes metrics for the textfile
+        collector of the Prometheus node exporter. It passes the head of the event log to the next run as
+        C(keyops_expected_heads), so that a truncated log is detected.
     options:
       keyops_schedule_jobs:
         description: The jobs.
@@ -19,13 +19,13 @@ argument_specs:
         default: []
         options:
           name:
-            description: Name of the job, of its files and of its metric's label.
+            description: Name of the job, used in its file names and as the label of its metrics.
             type: str
             required: true
           state:
             description:
-              - With V(absent), the job's timer or crontab, its configuration and its metric are removed. Its logs and its
-                state, with the head of the event log, stay.
+              - V(absent) removes the job's timer or crontab, its configuration and its metrics. Its logs and its state, including
+                the head of the event log, are kept.
             type: str
             choices: [present, absent]
             default: present
@@ -36,34 +36,35 @@ argument_specs:
             type: str
             default: keyops.lifecycle.archive
           inventory:
-            description: Inventories, absolute paths.
+            description: Absolute paths of the inventories.
             type: list
             elements: path
             default: []
           user:
             description:
-              - Who runs it. For the SQLite vault that is its file's owner. The default is C(keyops_schedule_user).
+              - The user that runs the job. With a SQLite vault, use the owner of its file. The default is
+                C(keyops_schedule_user).
             type: str
           on_calendar:
-            description: When systemd runs it, as in C(OnCalendar) of C(systemd.timer). Needed with systemd.
+            description: The schedule, as in C(OnCalendar) of C(systemd.timer). Required with systemd.
             type: str
             default: ""
           cron:
-            description: >-
-              When cron runs it, five fields as in C(crontab(5)) or one of V(@hourly), V(@daily), V(@weekly),
-              V(@monthly). Needed with cron.
+            description:
+              - The schedule, as five fields of C(crontab(5)) or one of V(@hourly), V(@daily), V(@weekly) and V(@monthly).
+                Required with cron.
             type: str
             default: ""
           jitter:
-            description: Up to so many seconds later, at random, so that jobs of many controllers do not meet.
+            description: Maximum random delay in seconds, so that the jobs of several controllers do not start at the same time.
             type: int
             default: 0
           timeout:
-            description: After so many seconds the run is ended, and has failed.
+            description: Seconds after which the run is terminated and counts as failed.
             type: int
             default: 3600
           directory:
-            description: Folder to run in, where C(ansible.cfg) is.
+            description: Working directory, which contains C(ansible.cfg).
             type: path
             default: ""
           arguments:
@@ -74,18 +75,18 @@ argument_specs:
             elements: str
             default: []
           variables:
-            description: Variables of the playbook. They are written to a file. No secrets.
+            description: Variables for the playbook. They are written to a file, so they must not contain secrets.
             type: dict
             default: {}
           environment:
-            description: Environment variables that are no secrets, such as E(ANSIBLE_COLLECTIONS_PATH).
+            description: Environment variables that are not secret, such as E(ANSIBLE_COLLECTIONS_PATH).
             type: dict
             default: {}
           environment_file:
             description:
-              - A file with the secrets of the job, lines C(NAME=value), such as E(BAO_ROLE_ID) and E(BAO_SECRET_ID).
-                It has the mode V(0600) and belongs to the job's user or to root. With cron the job's user must be able
-                to read it. With systemd, root's own file becomes the unit's credential.
+              - A file with the job's secrets as C(NAME=value) lines, such as E(BAO_ROLE_ID) and E(BAO_SECRET_ID). It must have
+                mode V(0600) and belong to the job's user or to root. With cron, the job's user must be able to read it. With
+                systemd, it is passed to the unit as a credential.
               - The role never reads it.
             type: path
             default: ""
@@ -96,14 +97,14 @@ argument_specs:
             type: str
             default: approle
           failure_hook:
-            description: >-
-              A command and its arguments for runs that fail. It gets E(KEYOPS_JOB), E(KEYOPS_STATUS) and
-              E(KEYOPS_REASON), and nothing of the environment file.
+            description:
+              - A command and its arguments, run when the job fails. It receives E(KEYOPS_JOB), E(KEYOPS_STATUS) and
+                E(KEYOPS_REASON), but nothing from the environment file.
             type: list
             elements: str
             default: []
           log_bytes:
-            description: A log that is longer is moved on before the next run.
+            description: A log larger than this is rotated before the next run.
             type: int
             default: 1000000
           log_keep:
@@ -111,14 +112,14 @@ argument_specs:
             type: int
             default: 5
       keyops_schedule_with:
-        description: What runs the jobs. V(auto) is systemd where it is PID 1, and else cron.
+        description: The scheduler. V(auto) selects systemd if it is PID 1, and otherwise cron.
         type: str
         choices: [auto, systemd, cron]
         default: auto
       keyops_schedule_start:
-        description: >-
-          Whether timers are enabled and started, and each job is tried before it is scheduled. Not while building an image,
-          where no systemd runs and no vault answers.
+        description:
+          - Whether to test each job before it is scheduled, and to enable and start the timers. Set it to false when building an
+            image, where neither systemd nor the vault is available.
         type: bool
         default: true
       keyops_schedule_packages:
@@ -127,50 +128,46 @@ argument_specs:
         elements: str
         default: [cron]
       keyops_schedule_user:
-        description:
-          - Who runs the jobs that do not say otherwise. The default is who runs this play on the controller.
+        description: The user for jobs that do not set C(user). The default is the user who runs this play on the controller.
         type: str
       keyops_schedule_python:
         description: Python 3.9 or later for the runner. It needs no library.
         type: path
         default: /usr/bin/python3
       keyops_schedule_ansible_playbook:
-        description: The program C(ansible-playbook). The default is the one beside the Python that runs this play.
+        description: Path of C(ansible-playbook). The default is in the directory of the Python interpreter that runs this play.
         type: path
       keyops_schedule_config_dir:
-        description: Folder for the jobs' configurations.
+        description: Directory for the jobs' configuration files.
         type: path
         default: /etc/keyops/schedule
       keyops_schedule_library_dir:
-        description: Folder for the runner.
+        description: Directory for the runner.
         type: path
         default: /usr/local/lib/keyops
       keyops_schedule_state_dir:
-        description: Folder for each job's lock, numbers, and head of the event log.
+        description: Directory for each job's lock, statistics and head of the event log.
         type: path
         default: /var/lib/keyops/schedule
       keyops_schedule_log_dir:
-        description: Folder for the jobs' logs.
+        description: Directory for the jobs' logs.
         type: path
         default: /var/log/keyops
       keyops_schedule_metrics_dir:
-        description: >-
-          Folder that the node exporter's C(--collector.textfile.directory) names. It belongs to root, and each metric in
-          it to its job's user.
+        description: The node exporter's C(--collector.textfile.directory). It is owned by root, and each metrics file by its job's user.
         type: path
         default: /var/lib/keyops/metrics
       keyops_schedule_cron_dir:
-        description: Folder of the crontabs.
+        description: Directory for the crontabs.
         type: path
         default: /etc/cron.d
       keyops_schedule_units_dir:
-        description: Folder of the units.
+        description: Directory for the systemd units.
         type: path
         default: /etc/systemd/system
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make the jobs' own folders
+- name: Create the jobs' state and log directories
   ansible.builtin.file:
     path: "{{ item.0 }}/{{ item.1.name }}"
     state: directory
@@ -13,7 +13,7 @@
     label: "{{ item.0 }}/{{ item.1.name }}"
 
 # Each user writes the metrics of the own jobs only, and makes no file beside them.
-- name: Make the jobs' metrics
+- name: Create the jobs' metrics files
   ansible.builtin.file:
     path: "{{ keyops_schedule_metrics_dir }}/keyops_{{ item.name }}.prom"
     state: touch
@@ -26,7 +26,7 @@
   loop_control:
     label: "{{ item.name }}"
 
-- name: See that the jobs can run
+- name: Test the jobs
   ansible.builtin.include_tasks: try.yml
   when: keyops_schedule_start | bool
 

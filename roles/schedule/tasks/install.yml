@@ -12,7 +12,7 @@
     - not (__keyops_schedule_systemd | bool)
     - keyops_schedule_packages | length > 0
 
-- name: Make the folders
+- name: Create the directories
   ansible.builtin.file:
     path: "{{ item }}"
     state: directory
@@ -23,7 +23,7 @@
     - "{{ keyops_schedule_state_dir }}"
     - "{{ keyops_schedule_log_dir }}"
 
-- name: Make the folder for metrics
+- name: Create the metrics directory
   ansible.builtin.file:
     path: "{{ keyops_schedule_metrics_dir }}"
     state: directory

@@ -8,7 +8,7 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: See that the jobs can be what they say
+- name: Validate the jobs
   ansible.builtin.import_tasks: preflight.yml
 
 - name: Install the runner
@@ -18,7 +18,7 @@
 - name: Configure the jobs
   ansible.builtin.import_tasks: configure.yml
 
-- name: Remove what is no longer wanted
+- name: Remove obsolete job files
   ansible.builtin.import_tasks: remove.yml
 
 - name: Run the jobs with systemd

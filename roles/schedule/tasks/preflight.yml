@@ -2,20 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Learn whether systemd runs, and the package manager
+- name: Detect the service manager and the package manager
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", service_mgr, pkg_mgr]  # not the environment, which may hold a credential
   when: >-
     (keyops_schedule_with == 'auto' and ansible_facts.service_mgr is not defined)
     or (keyops_schedule_packages | length > 0 and ansible_facts.pkg_mgr is not defined)
 
-- name: See that no two jobs have one name
+- name: Check that job names are unique
   ansible.builtin.assert:
     that: __keyops_schedule_all | map(attribute='name') | unique | length == __keyops_schedule_all | length
-    fail_msg: "keyops_schedule_jobs: two jobs have the same name. Give each its own."
+    fail_msg: "keyops_schedule_jobs: two jobs have the same name. Give each job a unique name."
     quiet: true
 
-- name: See that names, users and paths are plain
+- name: Validate names, users and paths
   ansible.builtin.assert:
     that:
       - item.name is match('[a-z][a-z0-9_-]{0,40}\Z')
@@ -25,29 +25,29 @@
       - keyops_schedule_library_dir is match(__keyops_schedule_safe_path ~ '\Z')
       - keyops_schedule_config_dir is match(__keyops_schedule_safe_path ~ '\Z')
     fail_msg: >-
-      keyops_schedule_jobs: name and user are lower-case letters, digits, - and _, and begin with a letter. The
-      environment file, keyops_schedule_python and the folders are absolute paths of letters, digits, and . _ - only,
-      because they stand in a crontab or a unit.
+      keyops_schedule_jobs: name and user may contain only lower-case letters, digits, - and _, and must begin with a letter.
+      environment_file, keyops_schedule_python and the directories must be absolute paths of letters, digits and . _ - only, because they
+      are written to a crontab or a unit.
     quiet: true
   loop: "{{ __keyops_schedule_all }}"
   loop_control:
     label: "{{ item.name }}"
 
-- name: See that each job has its time
+- name: Check that each job has a schedule
   ansible.builtin.assert:
     that: >-
       item.on_calendar is match('[A-Za-z0-9*][A-Za-z0-9*:.,/~ _+-]*\Z') if __keyops_schedule_systemd | bool
       else item.cron is match('(@(hourly|daily|weekly|monthly)|[0-9*]\S*( [0-9A-Za-z*][0-9A-Za-z*,/-]*){4})\Z')
     fail_msg: >-
       keyops_schedule_jobs: the job {{ item.name }} needs
-      {{ 'on_calendar, as systemd.time(7) has it' if __keyops_schedule_systemd | bool
-         else 'cron, five fields of crontab(5) with one space between, or @hourly, @daily, @weekly or @monthly' }}.
+      {{ 'on_calendar, a calendar expression of systemd.time(7)' if __keyops_schedule_systemd | bool
+         else 'cron, five fields of crontab(5) separated by single spaces, or @hourly, @daily, @weekly or @monthly' }}.
     quiet: true
   loop: "{{ __keyops_schedule_present }}"
   loop_control:
     label: "{{ item.name }}"
 
-- name: See that systemd understands the times
+- name: Validate the calendar expressions
   ansible.builtin.command:
     argv: [systemd-analyze, calendar, "{{ item.on_calendar }}"]
   changed_when: false
@@ -77,7 +77,7 @@
           {{ __keyops_systemd.stdout_lines[0] }}. Set keyops_schedule_with to cron.
         quiet: true
 
-- name: See that no secret would stand in the process list, and that nobody is asked
+- name: Reject arguments that set variables or prompt for a password
   ansible.builtin.assert:
     that: item.arguments | select('match', '-[CDbvhkKJ]*[ekKJ]|--e|--ask') | length == 0
     fail_msg: >-
@@ -88,7 +88,7 @@
   loop_control:
     label: "{{ item.name }}"
 
-- name: Look at the environment files
+- name: Inspect the environment files
   ansible.builtin.stat:
     path: "{{ item.0 }}"
     get_checksum: false
@@ -101,7 +101,7 @@
   loop_control:
     label: "{{ item.0 }}"
 
-- name: See that nobody else reads the environment files
+- name: Check the owner and mode of the environment files
   ansible.builtin.assert:
     that:
       - file.stat.exists or ansible_check_mode

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Look for the jobs that exist
+- name: Find the installed jobs
   ansible.builtin.find:
     paths: ["{{ keyops_schedule_cron_dir }}", "{{ keyops_schedule_units_dir }}"]
     patterns: ["keyops-job-*"]
@@ -19,7 +19,7 @@
     - keyops_schedule_start | bool
 
 # The state with the head of the log, and the logs, stay.
-- name: Remove what systemd or cron have of jobs that are absent, or that the other one runs
+- name: Remove obsolete units and crontabs
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent

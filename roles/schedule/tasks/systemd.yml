@@ -21,12 +21,12 @@
   loop_control:
     label: "{{ item.name }}"
 
-- name: Let systemd read the units
+- name: Reload systemd
   ansible.builtin.systemd_service:
     daemon_reload: true
   when: keyops_schedule_start | bool
 
-- name: Start the timers, again where they have changed
+- name: Start the timers, and restart those that changed
   ansible.builtin.systemd_service:
     name: "keyops-job-{{ timer.item.name }}.timer"
     state: "{{ (timer is changed) | ternary('restarted', 'started') }}"

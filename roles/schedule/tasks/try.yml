@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # The configuration is not written yet, so a job that cannot run stays as it was.
-- name: Try each job as its user
+- name: Test each job as its user
   ansible.builtin.command:
     argv: >-
       {{ [keyops_schedule_python, '-IB', keyops_schedule_library_dir ~ '/keyops_job',
@@ -16,7 +16,7 @@
   loop_control:
     label: "{{ item.name }}"
 
-- name: See that all can run
+- name: Fail if a job cannot run
   ansible.builtin.assert:
     that: __keyops_cannot | length == 0
     fail_msg: >-

@@ -11,45 +11,43 @@ argument_specs:
     options:
       keyops_keys:
         description:
-          - The host's keys. Each item has the members of C(keys[]) of the modules private_key, key_archive and csr,
-            all beside each other.
-          - C(archive) (default true) says whether a nonsigning key is archived.
-          - C(request) makes a certificate request, with the members of C(keys[]) of the module csr but C(key),
-            C(usage) and C(passphrase).
-          - C(certificate) is the path of its certificate. Without it, that of a request C(mail.csr) is C(mail.pem).
-            C(issuer) says who issues it, like C(keyops_issuer) of the role certify.
+          - The host's keys. Each item combines the options of C(keys[]) of the modules private_key, key_archive and csr.
+          - C(archive) (default true) controls whether a nonsigning key is archived.
+          - C(request) creates a CSR. It takes the options of C(keys[]) of the module csr, except C(key), C(usage) and
+            C(passphrase).
+          - C(certificate) is the path of the certificate; for the CSR C(mail.csr), the default is C(mail.pem). C(issuer)
+            overrides C(keyops_issuer) of the role certify for this key.
         type: list
         elements: dict
         default: []
       keyops_issuer:
         description:
-          - Who certifies the keys that have a C(request). An item of C(keyops_keys) may have an C(issuer) of its own,
-            and with C(issuer=false) it has none. Without an issuer, certificates come by other ways.
-          - It has exactly one member, which is C(acme), C(pki), C(authority) or C(tasks).
-          - C(acme) is an ACME server, with the members of the option C(acme) of the module acme_order.
-          - C(pki) is a PKI engine of a vault server. It has C(role), and may have C(mount) (V(pki) without it),
-            C(days), and C(vault), another server or credential than C(keyops_vault).
-          - C(authority) is a key in a file or on a token. It has C(key) and C(certificate), and may have
-            the other options of the module signed_certificates, except C(requests). C(host)
-            names the host of the inventory where they are, which is the controller without it.
-          - C(tasks) is a file of tasks, as an absolute path on the controller. It is included per certificate with
-            C(keyops_to_certify), as C(keyops_rotation_certify) of the role rotate is.
+          - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
+            with C(issuer=false). Without an issuer, you obtain the certificates yourself.
+          - Set exactly one of C(acme), C(pki), C(authority) and C(tasks).
+          - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
+          - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
+            C(vault) for a server or credential other than C(keyops_vault).
+          - C(authority) is a CA whose key is in a file or on a token. It requires C(key) and C(certificate), and accepts the
+            other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
+            key; the default is the controller.
+          - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
+            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
         type: dict
         default: {}
       keyops_rotation_notify:
         description:
-          - A file of tasks that tells the services when a key or certificate has changed, as an absolute path on the controller.
-            It is included with C(keyops_switched), a list with C(key), C(key_id), C(old_key_id) and C(certificate). A new key with
-            its first certificate is left out.
+          - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
+            included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
+            with its first certificate is not listed.
           - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_state_dir:
-        description: Folder on the host for receipts. The default is that of the modules.
+        description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

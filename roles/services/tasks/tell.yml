@@ -7,7 +7,7 @@
     __keyops_restarted: "{{ __keyops_pending | map(attribute='restart') | flatten | unique }}"
   block:
     # The module would start a stopped service, such as that of a standby node.
-    - name: See which services are stopped, and leave them so
+    - name: Find the stopped services, which are not started
       ansible.builtin.service:
         name: "{{ __keyops_service }}"
         state: started
@@ -17,7 +17,7 @@
       loop_control:
         loop_var: __keyops_service
   always:  # one unknown name must not keep the others on their old keys
-    - name: Have them load their keys
+    - name: Reload or restart the running services
       ansible.builtin.service:
         name: "{{ __keyops_service }}"
         state: "{{ 'restarted' if __keyops_restarted | select('eq', __keyops_service) | list else 'reloaded' }}"
@@ -25,13 +25,13 @@
       loop_control:
         loop_var: __keyops_service
 
-- name: Run your tasks for the services
+- name: Run the tasks of keyops_rotation_notify
   ansible.builtin.include_tasks: "{{ keyops_rotation_notify }}"
   vars:
     keyops_switched: "{{ __keyops_pending | selectattr('old_key_id') | rejectattr('key', 'in', __keyops_rotated_keys | default([])) | list }}"
   when: keyops_rotation_notify is defined and keyops_switched | length > 0
 
-- name: Note that the services know
+- name: Record that the services were notified
   keyops.lifecycle.key_services:
     keys: "{{ __keyops_served_keys }}"
     notified: "{{ __keyops_pending | map(attribute='version') }}"

@@ -11,6 +11,6 @@
   register: __keyops_services
   when: __keyops_served_keys | length > 0
 
-- name: Tell the services
+- name: Notify the services
   ansible.builtin.include_tasks: tell.yml
   when: __keyops_pending | length > 0

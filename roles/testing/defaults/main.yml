@@ -4,4 +4,4 @@
 ---
 keyops_testing_dir: >-
   {{ lookup('ansible.builtin.env', 'MOLECULE_EPHEMERAL_DIRECTORY',
-            default=undef(hint='Molecule does not run this. Name a new folder for the throwaway vault in keyops_testing_dir.')) }}/keyops
+            default=undef(hint='Outside Molecule, set keyops_testing_dir to a new directory for the throwaway vault.')) }}/keyops

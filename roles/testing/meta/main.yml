@@ -4,7 +4,7 @@
 ---
 galaxy_info:
   author: keyops.lifecycle maintainers
-  description: Make a throwaway vault and recovery agents for a test
+  description: Create a throwaway vault and recovery agents for a test
   license: GPL-3.0-or-later
   min_ansible_version: "2.17"
   platforms:

@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: See that there is a request
+- name: Require a recovery request
   ansible.builtin.assert:
     that: keyops_request is defined
     fail_msg: >-
-      {{ inventory_hostname }} has asked for no key in this run. Let the role keyops.lifecycle.recovery ask first.
+      {{ inventory_hostname }} has not requested a key in this run. Run the role keyops.lifecycle.recovery first.
     quiet: true
 
-- name: Refuse a vault that was not made here
+- name: Reject a vault that this role did not create
   ansible.builtin.include_tasks: recognise.yml
 
-- name: Let both agents approve
+- name: Approve as both agents
   keyops.lifecycle.recovery_approval:
     vault: "{{ __keyops_testing_vault }}"
     request_id: "{{ keyops_request.request_id }}"

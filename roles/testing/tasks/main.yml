@@ -3,32 +3,31 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Agents that approve by themselves meet only a vault that was made for them, and hosts that know no other.
-- name: Refuse a host whose inventory has a vault
+- name: Reject a host whose inventory has a vault
   ansible.builtin.assert:
     that: hostvars[inventory_hostname].keyops_vault | default(__keyops_testing_vault) == __keyops_testing_vault
     fail_msg: >-
-      {{ inventory_hostname }} belongs to a fleet with a vault: the inventory, or -e, sets keyops_vault. A test has an inventory
-      of its own, without it.
+      {{ inventory_hostname }} belongs to a fleet with a vault: the inventory, or -e, sets keyops_vault. Use a separate test inventory without keyops_vault.
     quiet: true
 
-- name: Refuse a vault that was not made here
+- name: Reject a vault that this role did not create
   ansible.builtin.include_tasks: recognise.yml
 
-- name: Keep what the test archives apart from what this machine has archived itself
+- name: Use a separate state directory on a local host
   ansible.builtin.set_fact:
     keyops_state_dir: "{{ keyops_testing_dir }}/{{ inventory_hostname }}"
   when:
     - ansible_connection == 'local'
     - keyops_state_dir is undefined
 
-- name: Ask the host what it has archived
+- name: Read the host's receipts
   keyops.lifecycle.private_key_info:
     search:
       paths: []
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_testing_host
 
-- name: Refuse a host that has archived keys elsewhere
+- name: Reject a host that has archived keys in another vault
   ansible.builtin.assert:
     that: __keyops_testing_elsewhere | length == 0
     fail_msg: >-
@@ -39,11 +38,11 @@
     __keyops_testing_archived: "{{ __keyops_testing_log.events | map(attribute='on_keys') | flatten | map(attribute='key_id') }}"
     __keyops_testing_elsewhere: "{{ __keyops_testing_host.receipts | map(attribute='key_id') | difference(__keyops_testing_archived) }}"
 
-- name: Make the vault and its agents
+- name: Create the vault and its agents
   ansible.builtin.include_tasks: make.yml
   when: __keyops_testing_log.events | length == 0
 
-- name: Let the host use them
+- name: Set the host's vault and recovery groups
   ansible.builtin.set_fact:
     keyops_vault: "{{ __keyops_testing_vault }}"
     keyops_recovery_groups: "{{ __keyops_testing_recovery_groups }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make the vault and its agents on the controller
+- name: Create the vault and its agents on the controller
   delegate_to: localhost
   run_once: true
   check_mode: false  # so that a check run of the role under test finds them
@@ -11,13 +11,13 @@
     ansible_become: false
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
   block:
-    - name: Make the agents' keys, and the vault, whose first event names them
+    - name: Generate the agents' keys, and record them in the vault's first event
       keyops.lifecycle.private_key:
         keys: "{{ __keyops_testing_keys | keyops.lifecycle.key_options('private_key') }}"
         vault: "{{ __keyops_testing_vault }}"
         state_dir: "{{ keyops_testing_dir }}"
 
-    - name: Request their certificates
+    - name: Create their CSRs
       keyops.lifecycle.csr:
         keys: "{{ __keyops_testing_keys | keyops.lifecycle.key_options('csr') }}"
         state_dir: "{{ keyops_testing_dir }}"

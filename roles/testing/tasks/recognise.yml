@@ -9,12 +9,12 @@
   check_mode: true  # so that a missing vault counts as an empty one
   register: __keyops_testing_log
 
-- name: See whose vault it is
+- name: Check that the vault belongs to these agents
   ansible.builtin.assert:
     that: __keyops_testing_first_keys == __keyops_testing_own_keys
     fail_msg: >-
-      {{ __keyops_testing_vault.path }} was not made by this role for the agents beside it, or a killed run left it unfinished. They
-      approve nothing there. Name a new folder in keyops_testing_dir, or let Molecule remove its own (molecule destroy).
+      {{ __keyops_testing_vault.path }} was not created by this role for the agents in that directory, or an interrupted run left it
+      incomplete. Set keyops_testing_dir to a new directory, or run molecule destroy.
     quiet: true
   vars:
     __keyops_testing_first_keys: "{{ __keyops_testing_log.events[0].on_keys | map(attribute='key_id') | sort }}"

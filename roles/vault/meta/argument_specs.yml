@@ -6,18 +6,18 @@ argument_specs:
   main:
     short_description: Prepare a vault server for the archive
     description:
-      - Makes the secrets engine, one policy and one AppRole per duty and agent, and sees that there is an audit device.
-        No policy lets anybody change or delete an object.
-      - It issues no credentials. A secret ID is made by whoever hands it over, with the server's own command line.
+      - Creates the secrets engine, and one policy and one AppRole for each duty and agent, and ensures that there is an audit
+        device. No policy allows modifying or deleting an object.
+      - It issues no credentials. Generate secret IDs with the server's own command-line tool.
     options:
       keyops_vault_admin:
         description:
-          - The server and an administrator's credential, as the option C(vault) of the modules with
-            C(backend=openbao). Its C(mount) is the path of the secrets engine that is made.
+          - The server and an administrator's credential, as in the option C(vault) of the modules with C(backend=openbao).
+            C(mount) is the path of the secrets engine to create.
         type: dict
         required: true
       keyops_recovery_groups:
-        description: The recovery groups, as in the module key_archive. Without any, nothing is archived.
+        description: The recovery groups, as in the module key_archive. If empty, nothing is archived.
         type: list
         elements: dict
         default: []
@@ -33,15 +33,15 @@ argument_specs:
         elements: str
       keyops_vault_duties:
         description:
-          - The other duties that get a policy and an AppRole. Those of the duties that are not named are removed.
-          - V(migrator) may create and read everything. Name it only while the playbook migrate is used.
-          - V(issuer) may do nothing but what C(keyops_vault_pki_roles) grants it.
+          - The duties that get a policy and an AppRole, in addition to the agents. Those of unlisted duties are removed.
+          - V(migrator) may create and read everything. List it only while it is needed, for example for the playbook migrate.
+          - V(issuer) has only the permissions from C(keyops_vault_pki_roles).
         type: list
         elements: str
         choices: [archiver, restorer, auditor, destroyer, migrator, issuer]
         default: [archiver, restorer, auditor, destroyer]
       keyops_vault_prefix:
-        description: Names of policies and AppRoles begin with it. Two archives on one server need two.
+        description: Prefix of the names of policies and AppRoles. Each archive on a server needs its own.
         type: str
         default: keyops
       keyops_vault_auth_mount:
@@ -49,37 +49,37 @@ argument_specs:
         type: str
         default: approle
       keyops_vault_token_ttl:
-        description: How long a token of a login is good. That of a destroyer is good for ten minutes.
+        description: Lifetime of a login token. A destroyer's token is valid for ten minutes.
         type: str
         default: 1h
       keyops_vault_token_max_ttl:
-        description: How long such a token can be renewed.
+        description: Maximum lifetime of a login token, including renewals.
         type: str
         default: 4h
       keyops_vault_secret_id_ttl:
         description:
-          - How long a secret ID is good; V(0) means for ever. That of a destroyer is good for a day and one login.
-          - The longest lease of the AppRole auth method is raised to it, because the server cuts secret IDs to that.
+          - Lifetime of a secret ID; V(0) means that it never expires. A destroyer's secret ID is valid for one day and one login.
+          - The maximum lease TTL of the AppRole auth method is raised to this value, because it caps the lifetime of secret IDs.
         type: str
         default: 90d
       keyops_vault_renewing:
         description:
-          - Duties whose credential may make a new secret ID of its own AppRole, so that the jobs of the role schedule
-            renew theirs before it ends.
+          - Duties that may generate a new secret ID for their own AppRole, so that jobs of the role schedule can renew theirs
+            before it expires.
         type: list
         elements: str
         choices: [archiver, restorer, auditor]
         default: [archiver, auditor]
       keyops_vault_bound_cidrs:
         description:
-          - Networks from which a duty logs in and uses its tokens, a list under the name of the duty or the agent ID.
-            A duty that is not named may come from everywhere.
+          - Maps a duty or an agent ID to the list of networks from which it may log in and use its tokens. Duties that are not
+            listed are unrestricted.
         type: dict
         default: {}
       keyops_vault_pki_roles:
         description:
-          - Roles of PKI engines by which a duty may have certificates issued, such as V(pki/mail) for the role C(mail) of
-            the engine at C(pki), a list under the name of the duty. No duty may without it.
+          - Maps a duty to the list of PKI engine roles from which it may obtain certificates, such as V(pki/mail) for the role
+            C(mail) of the engine at C(pki). By default no duty may obtain certificates.
           - The duty V(issuer) may also revoke any certificate of those engines.
         type: dict
         default: {}
@@ -88,13 +88,12 @@ argument_specs:
         type: bool
         default: true
       keyops_vault_audit_file:
-        description: File on the servers for the audit device that is made, or proposed, when there is none.
+        description: Log file on the servers for the audit device that the role enables, or proposes, if there is none.
         type: path
         default: /var/log/openbao/audit.log
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before anything changes, instead of warnings at the end. They are
-            variables with the prefix C(keyops_) that the collection does not know, and encryption keys that nobody archives
-            although C(archive) is not false.
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
         type: bool
         default: false

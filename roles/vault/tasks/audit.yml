@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Look for an audit device, and enable one where there is none
+- name: Enable an audit device if there is none
   keyops.lifecycle.vault_settings:
     # Audit devices are the whole server's and are known in its root namespace only.
     vault: "{{ keyops_vault_admin | combine({'namespace': ''}) }}"
@@ -18,15 +18,14 @@
     - __keyops_vault_audited is failed
     - __keyops_vault_audited.error_class | default('') not in ['DeclarativeOnly', 'VaultForbidden']
 
-- name: Say how the server wants it
+- name: Show the required server configuration
   ansible.builtin.fail:
     msg: "{{ lookup('ansible.builtin.template', 'audit.hcl.j2') }}"
   when: __keyops_vault_audited.error_class | default('') == 'DeclarativeOnly'
 
-- name: Say who can look
+- name: Fail if the credential cannot list audit devices
   ansible.builtin.fail:
     msg: >-
-      This credential may not look at the server's audit devices, which are known in its root namespace only. Ask its
-      administrator whether there is one, and go on with keyops_vault_audit: false; or give a credential of the root
-      namespace that may read sys/audit.
+      This credential cannot list the server's audit devices, which are visible only in the root namespace. Use a credential of the root
+      namespace that may read sys/audit, or confirm with the server's administrator that a device exists and set keyops_vault_audit: false.
   when: __keyops_vault_audited.error_class | default('') == 'VaultForbidden'

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make policies and AppRoles
+- name: Create the policies and AppRoles
   keyops.lifecycle.vault_settings:
     vault: "{{ keyops_vault_admin }}"
     settings: "{{ lookup('ansible.builtin.template', 'settings.yml.j2') | from_yaml }}"
@@ -15,11 +15,11 @@
           + keyops_vault_agents | map(attribute='agent_id') | map('regex_replace', '^', 'agent-') | list)
          | map('regex_replace', '^', 'auth/' ~ keyops_vault_auth_mount ~ '/role/' ~ keyops_vault_prefix ~ '-') | list }}
 
-- name: Tell how long secret IDs are good
+- name: Show the lifetime of secret IDs
   ansible.builtin.debug:
     msg: >-
-      {{ 'A new secret ID is good for ever.' if __keyops_vault_made.secret_id_seconds == 0 else
-         'A new secret ID is good for %g %s.' % ((__keyops_vault_made.secret_id_seconds / unit.value) | round(1), unit.key) }}
+      {{ 'A new secret ID never expires.' if __keyops_vault_made.secret_id_seconds == 0 else
+         'A new secret ID is valid for %g %s.' % ((__keyops_vault_made.secret_id_seconds / unit.value) | round(1), unit.key) }}
   vars:
     # The largest of which there are two.
     unit: >-

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Make the secrets engine and the login
+- name: Enable the secrets engine and the AppRole auth method
   keyops.lifecycle.vault_settings:
     vault: "{{ keyops_vault_admin }}"
     settings:

@@ -8,42 +8,41 @@
   run_once: true
   when: keyops_strict | bool
 
-- name: See that the names can stand in a policy
+- name: Validate the backend, the prefix and the agent IDs
   ansible.builtin.assert:
     that:
       - keyops_vault_admin.backend | default('sqlite') == 'openbao'
       - keyops_vault_prefix is match('[a-z0-9][a-z0-9-]{0,63}$')
       - ids | reject('match', '[0-9a-f]{64}$') | list == []
     fail_msg: >-
-      Needed are keyops_vault_admin with backend openbao, a keyops_vault_prefix of small letters, digits and '-', and
-      agent IDs of 64 hexadecimal digits.
+      keyops_vault_admin must have backend openbao, keyops_vault_prefix may contain only lower-case letters, digits and '-', and agent IDs
+      must be 64 hexadecimal digits.
     quiet: true
   vars:
     ids: "{{ keyops_vault_agents | map(attribute='agent_id') | list + keyops_vault_removed_agents | default([]) }}"
 
-- name: See that duties and roles of PKI engines are named as they are
+- name: Validate keyops_vault_pki_roles
   ansible.builtin.assert:
     that:
       - keyops_vault_pki_roles.keys() | difference(keyops_vault_duties) | length == 0
       - keyops_vault_pki_roles.values() | flatten | reject('match', word ~ '(/' ~ word ~ ')+$') | length == 0
     fail_msg: >-
-      keyops_vault_pki_roles has, under the name of a duty of keyops_vault_duties, a list of names like pki/mail, which is
-      the role mail of the PKI engine at pki.
+      keyops_vault_pki_roles must map duties from keyops_vault_duties to lists of MOUNT/ROLE, such as pki/mail for the role mail of the PKI engine at pki.
     quiet: true
   vars:
     word: "[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
-- name: See that the server writes an audit log
+- name: Ensure that the server writes an audit log
   ansible.builtin.import_tasks: audit.yml
   when: keyops_vault_audit | bool
 
-- name: Make the secrets engine
+- name: Configure the secrets engine
   ansible.builtin.import_tasks: engine.yml
 
-- name: Make what each duty may do
+- name: Configure the permissions of each duty
   ansible.builtin.import_tasks: duties.yml
 
-- name: Tell the agents' AppRoles
+- name: Show the agents' AppRoles
   ansible.builtin.debug:
     msg: "{{ lines }}"
   vars:

@@ -78,14 +78,14 @@ def test_inside_a_folder_of_inventories(tmp_path: Path, inventory: Path) -> None
     assert code == 0 and "Unable to parse" not in text and "Failed to parse" not in text, text
     for name, option in (("audit", "keyops_audit_dir"), ("report", "keyops_report_dir")):
         _before, refused, said = text.partition(f"{name} refused: ")
-        assert refused and "which is a folder of inventories" in said and f"Set {option}" in said, text
+        assert refused and "is inside the inventory directory" in said and f"Set {option}" in said, text
     assert "hidden refused" not in text, text
-    assert "Look at the keys" not in text and "Report the last audit]" not in text, text
+    assert "Scan the host for keys" not in text and "Report the last audit]" not in text, text
     assert not (inventory / "site" / "audits").exists() and not (inventory / "report").exists()
 
 
 def test_without_an_inventory_file_the_folder_must_be_given(tmp_path: Path) -> None:
     code, text = run(tmp_path, "web1,", "keyops.lifecycle.audit", "-e", "ansible_connection=local")
-    assert code == 2 and "there is no folder beside it. Set keyops_audit_dir to the absolute path" in text, text
-    assert "Look at the keys" not in text
+    assert code == 2 and "there is no default directory. Set keyops_audit_dir to the absolute path" in text, text
+    assert "Scan the host for keys" not in text
     assert not (CHECKOUT / "playbooks" / "None").exists() and not (CHECKOUT / "playbooks" / "keyops-audit").exists()

@@ -35,5 +35,5 @@ def test_a_path_that_no_item_has_is_an_error(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120)
     text = " ".join((done.stdout + done.stderr).split())
     assert done.returncode == 2, text
-    assert "is a key in the file /none/tls.key (did you mean /" in text, text
+    assert "keyops_keys has no key file /none/tls.key (did you mean /" in text, text
     assert text.count("ok=3 ") == text.count("failed=1 ") == 2, text  # the right path was one on both hosts

@@ -35,7 +35,7 @@ MALFORMED = [
 def test_malformed_numbers_count_as_none(tmp_path: Path, numbers: str) -> None:
     place = Place(tmp_path, numbers)
     assert place.run()[0] == NO_STATISTICS
-    assert "they count as none" in place.read("log/job/job.log")
+    assert "ignoring the statistics" in place.read("log/job/job.log")
     assert place.read("told") == f"statistics {NO_STATISTICS}\n"
     metric = place.read("metrics/keyops_job.prom")
     assert f'keyops_job_last_exit_status{{name="job"}} {NO_STATISTICS}\n' in metric and "keys_" not in metric
@@ -44,7 +44,7 @@ def test_malformed_numbers_count_as_none(tmp_path: Path, numbers: str) -> None:
 def test_a_failed_run_with_malformed_numbers_keeps_its_status(tmp_path: Path) -> None:
     place = Place(tmp_path, MALFORMED[0], status=2)
     assert place.run()[0] == 2
-    assert place.read("told") == "failed 2\n" and "they count as none" in place.read("log/job/job.log")
+    assert place.read("told") == "failed 2\n" and "ignoring the statistics" in place.read("log/job/job.log")
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_what_the_jobs_user_cannot_use_is_named(tmp_path: Path, options: dict) -
 def test_numbers_that_are_missing_are_told_before_the_first_run(tmp_path: Path) -> None:
     place = Place(tmp_path)
     (tmp_path / "playbook").write_text("#!/bin/sh\n")
-    assert "left no numbers" in tried(place)[1]
+    assert "wrote no statistics" in tried(place)[1]
 
 
 def test_a_verification_without_a_head_fails(tmp_path: Path) -> None:

@@ -14,8 +14,9 @@ import yaml
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 WORDS = {
-    **{0: "for ever", 45: "for 45 seconds", 600: "for 10 minutes", 3600: "for 60 minutes", 9000: "for 2.5 hours"},
-    **{86400: "for 24 hours", 7776000: "for 90 days"},
+    **{0: "never expires", 45: "is valid for 45 seconds", 600: "is valid for 10 minutes"},
+    **{3600: "is valid for 60 minutes", 9000: "is valid for 2.5 hours"},
+    **{86400: "is valid for 24 hours", 7776000: "is valid for 90 days"},
 }
 
 
@@ -32,5 +33,5 @@ def test_how_long_a_secret_id_is_good(tmp_path: Path) -> None:
     text = done.stdout + done.stderr
     assert done.returncode == 0, text
     assert [line.split('"')[3] for line in text.splitlines() if '"msg"' in line] == [
-        f"A new secret ID is good {words}." for words in WORDS.values()
+        f"A new secret ID {words}." for words in WORDS.values()
     ]

@@ -39,16 +39,16 @@ INTERRUPTED = 143
 def judge(job: Job, status: int, statistics: dict, head: dict | None) -> None:
     """Raise Problem unless the run was a success."""
     if status:
-        raise Problem(status, "failed", f"ansible-playbook ended with status {status}")
+        raise Problem(status, "failed", f"ansible-playbook exited with status {status}")
     if not statistics:
-        text = f"the callback plugin {CALLBACK} left no numbers: is the collection where ansible-playbook finds it?"
+        text = f"the callback plugin {CALLBACK} wrote no statistics: check that ansible-playbook finds the collection"
         raise Problem(NO_STATISTICS, "statistics", text)
     seen = (statistics.get("log") or {}).get("head")
     if not seen and (statistics.get("log") or job.options["playbook"] == "keyops.lifecycle.verify_log"):
         text = f"the run left no verified head of the event log, so truncation would go undetected; see {job.log}"
         raise Problem(NO_STATISTICS, "statistics", text)
     if head and seen and (seen["number"] < head["number"] or (seen["number"] == head["number"] and seen != head)):
-        raise Problem(LOG_CUT, "log", f"the event log ended before event {head['number']}, which was there before")
+        raise Problem(LOG_CUT, "log", f"the event log no longer has event {head['number']} as the last run saw it")
 
 
 def numbers_of(job: Job, log: TextIO) -> dict:
@@ -56,7 +56,7 @@ def numbers_of(job: Job, log: TextIO) -> dict:
     try:
         return job.numbers()
     except Problem as problem:
-        say(log, f"{problem}; they count as none")
+        say(log, f"{problem}; ignoring the statistics")
         return {}
 
 
@@ -85,7 +85,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
     state: dict = {}
     statistics: dict = {}
     problem = None
-    say(log, f"{job.name} begins")
+    say(log, f"{job.name} started")
     try:
         state = job.state()
         head = state.get("head")
@@ -114,7 +114,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
         say(log, str(unwritten(error)))
         problem = problem or unwritten(error)
     counts = ", ".join(f"{name} {count}" for name, count in (statistics.get("keys") or {}).items())
-    say(log, f"{job.name} ends after {took} s, keys: {counts or 'none'}; {problem or 'success'}")
+    say(log, f"{job.name} finished after {took} s, keys: {counts or 'none'}; {problem or 'success'}")
     if problem:
         call_hook(job, problem, log)
         raise problem
@@ -122,7 +122,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
 
 def interrupted(dummy_number: int, dummy_frame: object) -> NoReturn:
     """SIGTERM: from systemd, or a shutdown."""
-    raise Problem(INTERRUPTED, "interrupted", "ended by SIGTERM")
+    raise Problem(INTERRUPTED, "interrupted", "terminated by SIGTERM")
 
 
 def try_job(user: str, config_dir: str) -> int:

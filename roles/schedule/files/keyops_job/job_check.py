@@ -31,7 +31,7 @@ from job_secret_id import with_renewed
 #: Seconds for each of the two trials.
 PATIENCE = 300
 #: The remedy where the collection is not found.
-COLLECTION = "correct the name, or say in environment where collections are (ANSIBLE_COLLECTIONS_PATH)"
+COLLECTION = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
 #: How Ansible begins the line that says what went wrong.
 _CAUSE = re.compile(r"^(?:\[ERROR\]: |ERROR! )(.+)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE)
 
@@ -49,14 +49,14 @@ def check(options: dict, user: str, config_dir: str) -> None:
     become(user)  # 2
     wrong = list(unusable(job, config_dir))  # 3
     if wrong:
-        raise problem(f"{user} cannot use {', '.join(wrong)}: correct the path, or give {user} the right to it")
+        raise problem(f"{user} cannot use {', '.join(wrong)}: correct the path, or give {user} access")
     environment = {**job.options["environment"], **with_renewed(job, secrets_of(job) if secrets is None else secrets)}
     with tempfile.TemporaryDirectory(dir=job.folder) as place:
         tried = {**options, "environment": environment, "environment_file": "", "credential": False, "state_dir": place}
         tried["timeout"] = min(options["timeout"], PATIENCE)
         try_out(job, tried, options["playbook"], "--syntax-check")  # 4
         if not try_out(job, tried, "keyops.lifecycle.check_vault", "--check"):  # 5
-            raise problem(f"the callback plugin {CALLBACK} left no numbers: {COLLECTION}")
+            raise problem(f"the callback plugin {CALLBACK} wrote no statistics: {COLLECTION}")
 
 
 def problem(text: str) -> Problem:
@@ -73,9 +73,9 @@ def become(user: str) -> None:
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
     except KeyError:
-        raise problem(f"there is no user {user}: make the account, or name another one") from None
+        raise problem(f"there is no user {user}: create the account, or choose another user") from None
     except PermissionError:
-        raise problem(f"only root can try a job of {user}: run the role as root") from None
+        raise problem(f"only root can test a job of {user}: run the role as root") from None
 
 
 def unusable(job: Job, config_dir: str) -> Iterator[str]:
@@ -102,15 +102,15 @@ def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
         output.seek(0)
         text = output.read()
     with opened_log(job) as log:
-        say(log, f"{job.name} was tried, and cannot run:\n{text}")
-    raise problem(f"{playbook}: {cause(text, status)}. The whole output is in {job.log}")
+        say(log, f"{job.name} failed its test run:\n{text}")
+    raise problem(f"{playbook}: {cause(text, status)}. The full output is in {job.log}")
 
 
 def cause(output: str, status: int) -> str:
     """What Ansible says of its failure, and the remedy where it is the one that everybody needs first."""
     found = _CAUSE.search(output)
     if not found:
-        return f"ansible-playbook ended with status {status}"
+        return f"ansible-playbook exited with status {status}"
     text = (found[1] or str(json.loads(found[2])))[:500].rstrip(".")
     missing = "could not be found" in text or "couldn't resolve" in text or "was not found" in text
     return f"{text}; {COLLECTION}" if missing else text

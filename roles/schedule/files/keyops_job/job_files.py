@@ -41,7 +41,7 @@ def read_json(path: Path, what: str) -> dict:
     except (OSError, ValueError, RecursionError) as error:
         raise Problem(UNUSABLE, "configuration", f"{what} {path} cannot be read: {type(error).__name__}") from error
     if not isinstance(found, dict):
-        raise Problem(UNUSABLE, "configuration", f"{what} {path} is no JSON object")
+        raise Problem(UNUSABLE, "configuration", f"{what} {path} is not a JSON object")
     return found
 
 
@@ -67,7 +67,7 @@ def write_over(path: Path, content: str) -> None:
     try:
         facts, given = os.fstat(descriptor), content.encode()
         if not stat.S_ISREG(facts.st_mode):
-            raise FileExistsError(errno.EEXIST, "it is no file", str(path))
+            raise FileExistsError(errno.EEXIST, "not a regular file", str(path))
         if stat.S_IMODE(facts.st_mode) != 0o644:  # as made just now, under the runner's mask
             os.fchmod(descriptor, 0o644)
         if os.pwrite(descriptor, given.ljust(facts.st_size, b"\n"), 0) < len(given):
@@ -101,18 +101,18 @@ class Job:
             return {}
         state = read_json(self.state_file, "the state")
         if not (isinstance(state.get("last_success", 0), (int, float)) and is_head(state.get("head"))):
-            raise Problem(UNUSABLE, "configuration", f"the state {self.state_file} is none that a run left")
+            raise Problem(UNUSABLE, "configuration", f"the state file {self.state_file} is malformed")
         return state
 
     def numbers(self) -> dict:
         """What the callback plugin left of this run; empty without any. Raises Problem when they are malformed."""
         if not self.statistics.exists():
             return {}
-        found = read_json(self.statistics, "the numbers")
+        found = read_json(self.statistics, "the statistics file")
         groups = [found.get("keys") or {}, found.get("hosts") or {}]
         counted = all(isinstance(group, dict) and all(map(is_count, group.values())) for group in groups)
         if not counted or not is_log(found.get("log") or None):
-            raise Problem(UNUSABLE, "statistics", f"the numbers {self.statistics} are malformed")
+            raise Problem(UNUSABLE, "statistics", f"the statistics file {self.statistics} is malformed")
         head = self._read_head()
         if head:
             found["log"] = {"problems": 0, **(found.get("log") or {}), "valid": True, "head": head}
@@ -165,7 +165,7 @@ def locked(job: Job) -> Iterator[int]:
         except OSError as error:
             with job.skipped.open("ab") as skipped:
                 skipped.write(b".")  # the file's size is the count: appending needs no lock
-            raise Problem(SKIPPED, "skipped", "skipped, because the run before has not ended") from error
+            raise Problem(SKIPPED, "skipped", "skipped, because the previous run is still in progress") from error
         yield lock.fileno()
 
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 from job_files import Job
 
 METRICS = (
-    ("last_run_timestamp_seconds", "gauge", "When the last run began."),
-    ("last_success_timestamp_seconds", "gauge", "When the last run that ended with status 0 began."),
+    ("last_run_timestamp_seconds", "gauge", "When the last run started."),
+    ("last_success_timestamp_seconds", "gauge", "When the last successful run started."),
     ("last_duration_seconds", "gauge", "How long the last run took."),
     ("last_exit_status", "gauge", "Exit status of the last run, 0 for success."),
-    ("secret_id_end_timestamp_seconds", "gauge", "When the secret ID ends with which the job logs in."),
-    ("skipped_runs_total", "counter", "Runs that did not start because the one before had not ended."),
+    ("secret_id_end_timestamp_seconds", "gauge", "When the job's secret ID expires."),
+    ("skipped_runs_total", "counter", "Runs that did not start because the previous run was still in progress."),
     ("keys_archived", "gauge", "Keys that the last run archived."),
     ("keys_present", "gauge", "Keys that were in the vault already."),
     ("keys_refused", "gauge", "Keys that may not be archived."),

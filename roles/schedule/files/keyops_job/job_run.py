@@ -79,7 +79,7 @@ def play(job: Job, head: dict | None, lock: int, log: TextIO) -> int:
         return process.wait(timeout=job.options["timeout"])
     except subprocess.TimeoutExpired:
         end(process)
-        raise Problem(TIMED_OUT, "timeout", f"ended after {job.options['timeout']} seconds") from None
+        raise Problem(TIMED_OUT, "timeout", f"timed out after {job.options['timeout']} seconds") from None
     except Problem:
         end(process)
         raise
@@ -133,6 +133,6 @@ def call_hook(job: Job, problem: Problem, log: TextIO) -> None:
             timeout=HOOK_TIME,
             check=False,
         )
-        say(log, f"the failure hook ended with status {done.returncode}")
+        say(log, f"the failure hook exited with status {done.returncode}")
     except (OSError, subprocess.TimeoutExpired) as error:
         say(log, f"the failure hook failed: {type(error).__name__}")

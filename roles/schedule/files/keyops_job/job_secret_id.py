@@ -68,9 +68,9 @@ def renew(job: Job, log: TextIO) -> dict[str, Any]:
             server = Server(environment, job.options.get("auth_mount", "approle"))
             kept.update(looked_after(server, variable(environment, "ROLE_ID"), kept.get("secret_id") or given, log))
         except urllib.error.HTTPError as error:
-            say(log, f"the secret ID was not renewed: the vault server answers {error.code}")
+            say(log, f"the secret ID was not renewed: the vault server returned HTTP {error.code}")
             if error.code == 400 and "secret_id" in kept:
-                say(log, "the server does not take the renewed one; the next run uses that of the environment file")
+                say(log, "the server rejects the renewed secret ID; the next run uses the one in the environment file")
                 kept = {"of": digest_of(given)}
         except (OSError, ValueError, KeyError) as error:
             say(log, f"the secret ID was not renewed: {type(error).__name__}")
@@ -83,7 +83,7 @@ def refuse_what_ends_soon(job: Job, kept: dict[str, Any]) -> None:
     if kept["ends"] - time.time() < kept["seconds"] / 4:
         ends = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(kept["ends"]))
         file = job.options["environment_file"]
-        raise Problem(ENDS_SOON, "secret_id", f"the job's secret ID ends at {ends}: put a new one into {file}")
+        raise Problem(ENDS_SOON, "secret_id", f"the job's secret ID expires at {ends}: put a new one into {file}")
 
 
 def looked_after(server: Server, role_id: str, present: str, log: TextIO) -> dict[str, Any]:
@@ -98,7 +98,7 @@ def looked_after(server: Server, role_id: str, present: str, log: TextIO) -> dic
         if time.time() < ends - seconds / 2:
             return {**known, "ask": ends - seconds / 2}
         if any(life.get(limit) for limit in ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadata")):
-            say(log, "the secret ID has limits of its own, so it is renewed by hand")
+            say(log, "the secret ID has its own restrictions, so it must be renewed manually")
             return {**known, "ask": ends}
         made = server.ask(f"{approle}/secret-id", {})  # 2
     see_it_work(server, role_id, made["secret_id"])  # 3
