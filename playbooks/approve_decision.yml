@@ -9,7 +9,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/agent_keys.yml]
+  vars_files: [vars/inventory_dir.yml, vars/agent_keys.yml]
   vars_prompt:
     - name: keyops_agent_passphrase
       prompt: Passphrase of your signing key, or PIN of your card

@@ -8,6 +8,7 @@
 - name: Check access to the vault
   hosts: all:localhost
   gather_facts: false
+  vars_files: [vars/inventory_dir.yml]
   vars:
     __keyops_known_vaults: >-
       {{ [keyops_vault] if keyops_vault is defined

@@ -10,7 +10,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -85,7 +85,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -13,7 +13,7 @@
   vars:
     __keyops_done: "{{ __keyops_destruction.results | selectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
     __keyops_left: "{{ __keyops_destruction.results | rejectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
-  vars_files: [vars/recovery_groups.yml]
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:

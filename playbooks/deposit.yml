@@ -9,7 +9,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/recovery_groups.yml]
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -8,6 +8,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
+  vars_files: [vars/inventory_dir.yml]
   vars:
     ansible_become: false
     ansible_python_interpreter: "{{ ansible_playbook_python }}"

@@ -9,6 +9,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
+  vars_files: [vars/inventory_dir.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -10,7 +10,7 @@
   gather_facts: false
   vars:
     keyops_recovery_groups: "{{ __keyops_groups_of_hosts }}"
-  vars_files: [vars/recovery_groups.yml]
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:

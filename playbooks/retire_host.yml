@@ -8,7 +8,7 @@
 - name: Retire a host
   hosts: "{{ keyops_host if keyops_host | default('') in groups['all'] else 'localhost' }}"
   gather_facts: false
-  vars_files: [vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
     __keyops_is_there: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
   tasks:

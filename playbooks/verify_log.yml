@@ -9,6 +9,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
+  vars_files: [vars/inventory_dir.yml]
   vars:
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     __keyops_known_vaults: >-
