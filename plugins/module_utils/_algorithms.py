@@ -143,9 +143,9 @@ def can_only_sign(word: str) -> bool:
 def check_new(word: str, usage: str) -> None:
     """Raise AlgorithmError unless keys of this algorithm can be made for this usage."""
     if word not in ALGORITHMS:
-        raise AlgorithmError(f"algorithm: {word!r} is not known; choose one of {', '.join(ALGORITHMS)}")
+        raise AlgorithmError(f"algorithm: {word!r} is unknown; choose one of {', '.join(ALGORITHMS)}")
     if usage not in USAGES:
-        raise AlgorithmError(f"usage: {usage!r} is not known; choose one of {', '.join(USAGES)}")
+        raise AlgorithmError(f"usage: {usage!r} is unknown; choose one of {', '.join(USAGES)}")
     if usage not in usages_of(word):
         raise AlgorithmError(f"algorithm: {word} cannot have the usage {usage}; choose one of {list_fitting(usage)}")
 

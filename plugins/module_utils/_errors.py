@@ -36,18 +36,18 @@ def require_libraries() -> None:
 
 
 class KeyopsError(Exception):
-    """The root: something that one sentence explains to the user."""
+    """The base class of all errors."""
 
 
 # --- the user's: options and input -----------------------------------------------------------------------------------
 
 
 class OptionError(KeyopsError):
-    """An option or a combination of options is wrong; nothing was changed."""
+    """An option or a combination of options is invalid; nothing was changed."""
 
 
 class RecoveryGroupError(OptionError):
-    """A recovery group cannot work: threshold, agents or certificates."""
+    """A recovery group has an invalid threshold, agent or certificate."""
 
 
 class KeyReferenceError(OptionError):
@@ -55,26 +55,26 @@ class KeyReferenceError(OptionError):
 
 
 class AlgorithmError(OptionError):
-    """The algorithm is unknown, or cannot have the usage."""
+    """The algorithm is unknown, or does not support the usage."""
 
 
 class InventoryMistake(OptionError):
-    """The variables of the play's hosts have mistakes, and keyops_strict makes them errors."""
+    """The hosts' variables contain mistakes, which keyops_strict treats as errors."""
 
 
 class PolicyError(OptionError):
-    """A policy has mistakes; the message names all of them, each with its place."""
+    """A policy is invalid; the message lists every mistake and its location."""
 
 
 # --- the host's: files, libraries, state -------------------------------------------------------------------------
 
 
 class HostError(KeyopsError):
-    """Something on the host stands in the way."""
+    """A problem on the host prevents the operation."""
 
 
 class MissingLibrary(HostError):
-    """A Python library is not installed where this runs."""
+    """A required Python library is missing or too old."""
 
     def __init__(self, names: list[str] | str) -> None:
         """
@@ -91,32 +91,32 @@ class MissingLibrary(HostError):
         super().__init__(
             f"Python libraries are missing or too old for {sys.executable or 'this interpreter'}: {', '.join(names)}. "
             f"Install {debian}{' '.join(in_pypi)} (PyPI) for it, or run the role keyops.lifecycle.prepare. If another "
-            "Python of the host has them, name that one in ansible_python_interpreter."
+            "Python on the host has them, set ansible_python_interpreter to it."
         )
 
 
 class FileError(HostError):
-    """A file or folder cannot be read or written as asked."""
+    """A file or directory cannot be read or written."""
 
 
 class FileMissing(FileError):
-    """There is no such file, or no such folder."""
+    """The file or directory does not exist."""
 
 
 class KeyUnreadable(HostError):
-    """What is at the key's place cannot be read as a private key. It is never overwritten."""
+    """The file or object at the key reference cannot be read as a private key. It is never overwritten."""
 
 
 class HalvesDiffer(KeyUnreadable):
-    """The public half beside a private key, in a token or file, does not belong to it."""
+    """The public key stored with a private key, on a token or in a file, does not match it."""
 
 
 class WrongPassphrase(KeyUnreadable):
-    """The key is encrypted, and the passphrase is missing or does not open it."""
+    """The key is encrypted, and the passphrase is missing or wrong."""
 
 
 class KeyExists(HostError):
-    """The existing key has another algorithm, usage or protection than the task says. By default it is kept."""
+    """The existing key's algorithm, usage or protection differs from the task's. By default the key is kept."""
 
 
 class KeyNotFound(HostError):
@@ -124,27 +124,27 @@ class KeyNotFound(HostError):
 
 
 class KeyLost(KeyNotFound):
-    """There is no key at this reference, and the vault has the archive of the one that belongs there."""
+    """There is no key at this reference, but the vault has an archived key for it."""
 
 
 class ImportIncomplete(HostError):
-    """An import has done what it could, but a file or key could not be imported, or an archived key may sign."""
+    """An import finished, but a file or key could not be imported, or an archived key may be able to sign."""
 
 
 class AnsibleNotKnown(HostError):
-    """This ansible-core hands on what hosts return in a way that cannot be filtered, so nothing of it is used."""
+    """Host results cannot be filtered with this version of ansible-core, so they are not used."""
 
 
 class StateError(HostError):
-    """The host's own state (receipts, open requests) is missing or does not fit."""
+    """The host's state (receipts, pending recovery requests) is missing or inconsistent."""
 
 
 class TokenError(HostError):
-    """A PKCS#11 token refuses or fails."""
+    """A PKCS#11 token rejected an operation or failed."""
 
 
 class TokenLibraryError(TokenError):
-    """A PKCS#11 library is missing or does not start."""
+    """A PKCS#11 library is missing or cannot be initialised."""
 
 
 class TokenMissing(TokenError):
@@ -152,7 +152,7 @@ class TokenMissing(TokenError):
 
 
 class TokenAmbiguous(TokenError):
-    """Several tokens fit."""
+    """Several tokens match."""
 
 
 class WrongPin(TokenError):
@@ -164,7 +164,7 @@ class TokenNotEmpty(TokenError):
 
 
 class TokenMisbehaved(TokenError):
-    """The token did not make a key as it was asked to."""
+    """The token did not create a key as requested."""
 
 
 class NotWrappable(TokenError):
@@ -175,7 +175,7 @@ class NotWrappable(TokenError):
 
 
 class Refusal(KeyopsError):
-    """The request is understood and refused, because one of the rules forbids it."""
+    """The operation is valid, but a rule forbids it."""
 
 
 class ArchiveRefusal(Refusal):
@@ -187,15 +187,15 @@ class SigningOnlyTypeRefused(ArchiveRefusal):
 
 
 class OpenSshKeyRefused(ArchiveRefusal):
-    """The key is in OpenSSH's own format: it authenticates."""
+    """The key is in OpenSSH format, so it is an authentication key."""
 
 
 class SshUseRefused(ArchiveRefusal):
-    """The public key is in authorized_keys or is a host key: it authenticates."""
+    """The public key is in authorized_keys or is an SSH host key, so it is an authentication key."""
 
 
 class SigningUsageRefused(ArchiveRefusal):
-    """The declared or bound usage signs or authenticates."""
+    """The declared or stored usage is for signing or authentication."""
 
 
 class SigningAttributeRefused(SigningUsageRefused):
@@ -203,71 +203,71 @@ class SigningAttributeRefused(SigningUsageRefused):
 
 
 class UnknownUsageRefused(ArchiveRefusal):
-    """Nothing says what the key is for."""
+    """The key's usage is unknown."""
 
 
 class UsageAlgorithmRefused(ArchiveRefusal):
-    """The key's algorithm cannot have this usage."""
+    """The key's algorithm does not support this usage."""
 
 
 class UsageConflictRefused(ArchiveRefusal):
-    """The key carries several usages, or a certificate allows another kind of encryption than the key does."""
+    """The key has several usages, or a certificate allows a different kind of encryption than the key's usage."""
 
 
 class EvidenceNotReadable(ArchiveRefusal):
-    """Something in the key's own folder is or may be a certificate or request, and cannot be looked at."""
+    """The key's directory contains an unreadable file that is or may be a certificate or CSR."""
 
 
 class DeclaredUsageOnlyRefused(ArchiveRefusal):
-    """A key that was not made here has a declared usage and nothing that confirms it."""
+    """The key was generated elsewhere, and nothing confirms its declared usage."""
 
 
 class SigningCertificateRefused(ArchiveRefusal):
-    """A certificate or request for this public key allows it to sign."""
+    """A certificate or CSR for this public key allows signing."""
 
 
 class NoKeyUsageRefused(ArchiveRefusal):
-    """A certificate or request for this public key has no key usage extension: it allows everything."""
+    """A certificate or CSR for this public key has no key usage extension, so it allows every use."""
 
 
 class ExtendedKeyUsageRefused(ArchiveRefusal):
-    """A certificate or request for this public key has an extended key usage that is not for encryption."""
+    """A certificate or CSR for this public key has an extended key usage that is not for encryption."""
 
 
 class ForeignCertificateRefused(ArchiveRefusal):
-    """A certificate that was named for this key belongs to another key."""
+    """A certificate that was given for this key belongs to another key."""
 
 
 class SigningRegisterRefused(ArchiveRefusal):
-    """The vault's signing register has this key: it was made to sign."""
+    """The key is in the vault's signing register."""
 
 
 class FrozenRefused(ArchiveRefusal):
-    """The key is frozen: the vault holds evidence that it signed; or its archive was destroyed."""
+    """The key is frozen because the vault holds evidence that it signs, or its archive was destroyed."""
 
 
 class BannedRefused(Refusal):
-    """The key was reported as compromised. It can still be recovered, and is never used again."""
+    """The key was reported as compromised. It can still be recovered, but is never used again."""
 
 
 class HostRefused(Refusal):
-    """The host was reported as compromised or retired, or made its recovery request before it was rebuilt."""
+    """The host was reported as compromised or retired, or created its recovery request before it was rebuilt."""
 
 
 class DestroyedRefused(ArchiveRefusal):
-    """The key's archive was destroyed under dual control; its numbers stay taken."""
+    """The key's archive was destroyed under dual control; its revision numbers are not reused."""
 
 
 class RestoredNotWrappable(Refusal):
-    """The key is archived for other groups, say, than are wanted now, and its token does not give it out again."""
+    """The key must be archived again, for example to other groups, but its token does not allow wrapping it."""
 
 
 class PolicyRefused(Refusal):
-    """The policy forbids it; the message names the rule, its value and its source."""
+    """The policy forbids the operation; the message names the rule, its value and its source."""
 
 
 class UnsafeTokenRefused(Refusal):
-    """A signing key is not put on a token that breaks what keeps it a signing key."""
+    """The token does not enforce the attributes that protect a signing key, so none is stored on it."""
 
 
 class NotArchivedRefused(Refusal):
@@ -275,7 +275,7 @@ class NotArchivedRefused(Refusal):
 
 
 class IssuerRefused(Refusal):
-    """An issuer does not certify what is asked of it: its own limits or rules forbid that."""
+    """The issuer's constraints or rules forbid the requested certificate."""
 
 
 class IssuerUnavailable(KeyopsError):
@@ -287,18 +287,18 @@ class NotRevoked(KeyopsError):
 
 
 class CertificateRefused(Refusal):
-    """A certificate that an issuer gave is not used: it is not what was asked for, or allows more than the usage."""
+    """An issued certificate is rejected: it does not match the CSR, or allows more than the key's usage."""
 
 
 # --- the other side's: formats that came from elsewhere ----------------------------------------------------------
 
 
 class FormatError(KeyopsError):
-    """Bytes from elsewhere do not have the one accepted form (see docs/formats.md)."""
+    """Input data is not in the required format (see docs/formats.md)."""
 
 
 class UnknownVersion(FormatError):
-    """The format's version is not known to this release."""
+    """This release does not support the format version."""
 
 
 class SignatureInvalid(FormatError):
@@ -306,22 +306,22 @@ class SignatureInvalid(FormatError):
 
 
 class OpenError(FormatError):
-    """A sealed message does not open with this key: wrong recipient, altered, or sealed in a weaker way."""
+    """A sealed message cannot be decrypted: it is for another recipient, was altered, or uses weaker algorithms."""
 
 
 class DigestMismatch(FormatError):
-    """Bytes do not have the digest that names them."""
+    """Data does not match the digest that identifies it."""
 
 
 # --- the vault's -------------------------------------------------------------------------------------------------
 
 
 class VaultError(KeyopsError):
-    """The vault cannot be used as asked."""
+    """A vault operation failed."""
 
 
 class VaultUnavailable(VaultError):
-    """The vault does not answer, is locked or sealed."""
+    """The vault does not respond, or is locked or sealed."""
 
 
 class VaultSealed(VaultUnavailable):
@@ -329,19 +329,19 @@ class VaultSealed(VaultUnavailable):
 
 
 class VaultForbidden(VaultError):
-    """The vault refuses this credential."""
+    """The vault denies access with this credential."""
 
 
 class VaultUnsafe(VaultError):
-    """Others can reach the vault's file or folder."""
+    """Other users can access the vault's file or directory."""
 
 
 class NotAVault(VaultError):
-    """The file is damaged, or is something other than a vault."""
+    """The file is damaged or is not a vault."""
 
 
 class ArchiveExpires(VaultError):
-    """The vault server deletes objects by itself after some time."""
+    """The vault server is configured to delete objects automatically after some time."""
 
 
 class VaultTooOld(VaultError):
@@ -349,39 +349,39 @@ class VaultTooOld(VaultError):
 
 
 class VaultFull(VaultUnavailable):
-    """There is no room left for another object."""
+    """The vault has no space for another object."""
 
 
 class VaultReadOnly(VaultForbidden):
-    """The vault was opened for reading, or can only be read."""
+    """The vault is read-only, or was opened read-only."""
 
 
 class DeclarativeOnly(VaultError):
-    """The vault server takes this setting from its configuration file only."""
+    """The vault server accepts this setting only in its configuration file."""
 
 
 class ObjectNameError(VaultError):
-    """A name or content that no vault takes."""
+    """The name or content of an object is invalid."""
 
 
 class ObjectNotFound(VaultError):
-    """The vault has no object of this name."""
+    """The vault has no object with this name."""
 
 
 class VaultsDiffer(VaultError):
-    """The destination of a migration has other objects than its source; nothing was overwritten."""
+    """The destination of a migration has objects that differ from the source; nothing was overwritten."""
 
 
 class VaultStillUsed(VaultError):
-    """The source of a migration was written to after its last event, which says that it went elsewhere."""
+    """The source of a migration was written to after the event that records the migration."""
 
 
 class VaultMoved(VaultError):
-    """The vault went on elsewhere, and takes no new keys here."""
+    """The vault was migrated and accepts no new keys at this location."""
 
 
 class VaultRolledBack(VaultError):
-    """The vault's log lacks an event that it had before, so nothing is destroyed."""
+    """An earlier event is missing from the vault's event log, so nothing is destroyed."""
 
 
 class EventLogError(VaultError):
@@ -396,31 +396,31 @@ class RecoveryError(KeyopsError):
 
 
 class RequestMismatch(RecoveryError):
-    """The request is not the one that was agreed on: its ID, owner or keys differ."""
+    """The recovery request's ID, key owner or keys differ from the expected ones."""
 
 
 class RequestExpired(RecoveryError):
-    """The request's time is over, or has not begun."""
+    """The recovery request has expired or is not yet valid."""
 
 
 class RequesterApproves(RecoveryError):
-    """The requester's key is also an agent's key: nobody approves their own request."""
+    """The requester's key is also an agent's key; agents cannot approve their own requests."""
 
 
 class NotOnOwnMachine(RecoveryError):
-    """An approval is given on the agent's own machine only."""
+    """An approval must be given on the agent's own machine."""
 
 
 class AgentUnknown(RecoveryError):
-    """The record does not name this agent, or not with this key."""
+    """The record does not list this agent, or lists them with a different key."""
 
 
 class RecordMismatch(RecoveryError):
-    """The record, the share and the request do not agree."""
+    """The record, the share and the recovery request are inconsistent."""
 
 
 class ShareMismatch(RecoveryError):
-    """A share is not the one that was made for this key, group and agent."""
+    """A share does not belong to this key, group and agent."""
 
 
 class ApprovalMismatch(RecoveryError):
@@ -432,19 +432,19 @@ class QuorumNotReached(RecoveryError):
 
 
 class HandoverIncomplete(RecoveryError):
-    """A handover step left keys undone; the message names who must do what."""
+    """A handover step is incomplete for some keys; the message says who must do what."""
 
 
 class WrappedKeyNotProven(RecoveryError):
-    """Whoever made the share did not show that it knew the wrapped key in it: it may be out of another message."""
+    """The share lacks proof that its creator knew the wrapped key, which may come from another message."""
 
 
 class FileNotAllowed(RecoveryError):
-    """A key from a token may go into a file only when the agents allow it, each with ``allow_file``."""
+    """A key from a token can be recovered to a file only if each approving agent sets ``allow_file``."""
 
 
 class WrongKeyRecovered(RecoveryError):
-    """What was opened is not the key that was asked for."""
+    """The decrypted key is not the requested key."""
 
 
 class PossessionNotProven(RecoveryError):
@@ -459,24 +459,24 @@ class DataError(KeyopsError):
 
 
 class NotEncrypted(DataError):
-    """There is nothing to decrypt: it is signed, compressed or plain."""
+    """There is nothing to decrypt: the data is only signed or compressed, or is plaintext."""
 
 
 class NoKeyForData(DataError):
-    """It is encrypted to others than the owners of the given keys: a generation of the key may be missing."""
+    """The data is encrypted to none of the given keys; an older or newer key may be needed."""
 
 
 class DataNotOpened(DataError):
-    """The key does not open it, or it was altered. Which of the two is never said: that would make an oracle."""
+    """The key is wrong or the data was altered. The two are not distinguished, to avoid a decryption oracle."""
 
 
 class DataDamaged(DataError):
-    """It cannot be read as what it is: cut off, or altered where that shows."""
+    """The data is truncated or malformed."""
 
 
 class DataUnsupported(DataError):
-    """It uses a way of encryption that this host's libraries do not have, or that is not read here."""
+    """The data's encryption or format is not supported by the collection or by this host's libraries."""
 
 
 class DataTooLarge(DataError):
-    """It is larger, or deeper, than one item may be."""
+    """The item is too large or nested too deeply."""

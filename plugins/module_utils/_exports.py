@@ -69,7 +69,7 @@ def read(state_dir: str, dest: str) -> tuple[Made, ...]:
         return ()
     value = _load(path, existing.content)
     if value["dest"] != dest:
-        raise StateError(f"{path}: it is about another file; remove it, and export with force: true")
+        raise StateError(f"{path}: it describes another file; remove it, and export with force: true")
     return tuple(Made(**export) for export in value["made"])
 
 

@@ -104,8 +104,8 @@ def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
         for uid in way.keys() - {0, os.geteuid(), owner}:
             who = "everybody may write to" if uid < 0 else f"{_make_name(pwd.getpwuid, uid, 'pw_name')} owns"
             raise FileError(
-                f"{path}: it is a symbolic link that could be led to another key: {who} {way[uid]!r} on its way. Name "
-                "the file itself, or give the way to root or the key's owner"
+                f"{path}: this symbolic link could be redirected to another key, because {who} {way[uid]!r} on its "
+                "path. Give the path of the file itself, or let only root or the key's owner control that path"
             )
         return _read_open(file, path, limit)
 
@@ -294,7 +294,7 @@ def _read_at(folder: int, name: str, path: str, limit: int) -> ExistingFile | No
 def _read_open(file: int, path: str, limit: int) -> ExistingFile:
     status = os.fstat(file)
     if stat.S_ISDIR(status.st_mode):
-        raise FileError(f"{path}: it is a directory; name a file")
+        raise FileError(f"{path}: it is a directory; give the path of a file")
     if not stat.S_ISREG(status.st_mode):
         raise FileError(f"{path}: it is not a regular file")
     try:
@@ -302,7 +302,7 @@ def _read_open(file: int, path: str, limit: int) -> ExistingFile:
     except OSError as error:
         raise explain_error(error, path) from error
     if len(content) > limit:
-        raise FileError(f"{path}: it is larger than {limit} bytes, which no such file is")
+        raise FileError(f"{path}: it exceeds the size limit of {limit} bytes")
     mode = stat.S_IMODE(status.st_mode)
     return ExistingFile(path, content, mode, status.st_uid, status.st_gid, status.st_nlink)
 

@@ -32,27 +32,27 @@ _LINK_LIMIT = 40
 
 _REMEDIES = {
     errno.ENOENT: "it does not exist",
-    errno.EBUSY: "it is mounted by itself, as containers mount single files; mount its folder instead",
+    errno.EBUSY: "it is a mount point, as when a container mounts a single file; mount its directory instead",
     errno.EROFS: "the file system is read-only",
     errno.ENOSPC: "the disk is full; free some space and run again",
     errno.EDQUOT: "the disk quota is used up; free some space and run again",
-    errno.EISDIR: "it is a directory; name a file",
-    errno.ENOTDIR: "a part of the path is not a folder",
-    errno.ELOOP: "it is a symbolic link; name the file itself",
+    errno.EISDIR: "it is a directory; give the path of a file",
+    errno.ENOTDIR: "a component of the path is not a directory",
+    errno.ELOOP: "it is a symbolic link; give the path of the file itself",
     errno.ENXIO: "it is not a regular file",
     errno.ENAMETOOLONG: "the name is too long",
     errno.EXDEV: "its new name is on another file system or mount; choose a directory on the same one",
     errno.EIO: "the disk or the file server reports an I/O error; see the kernel's log",
-    errno.ESTALE: "the file server no longer knows this file; mount the file system again",
+    errno.ESTALE: "the file handle is stale; mount the file system again",
     errno.EOPNOTSUPP: "the file system does not support the file's ACL, extended attributes or hard links",
     errno.EMFILE: "this process has too many open files; raise its limit",
 }
 #: Root bypasses owners and modes, so what stops it is none of these.
 _ROOT_DENIED = (
-    "root itself is refused: the file or its folder is immutable (lsattr shows it, chattr -i -a ends it), or a "
-    "container, SELinux, AppArmor or the file server forbids it"
+    "permission is denied even to root: the file or its directory is immutable (check with lsattr, clear with chattr "
+    "-i -a), or a container, SELinux, AppArmor or the file server forbids access"
 )
-_DENIED = "this user has no permission; use become, or a place that this user may use"
+_DENIED = "this user has no permission; use become, or a path that this user can access"
 
 
 def explain_error(error: OSError, path: str) -> FileError:
@@ -78,13 +78,13 @@ def opened(path: str, to_write: bool = False) -> Iterator[int]:
     try:
         folder = _walk(path, os.O_RDONLY if to_write else _O_PATH)
     except FileNotFoundError as error:
-        raise FileMissing(f"{path}: the folder does not exist; create it first") from error
+        raise FileMissing(f"{path}: the directory does not exist; create it first") from error
     except OSError as error:
         raise explain_error(error, path) from error
     try:
         mode = os.fstat(folder).st_mode
         if to_write and mode & stat.S_IWOTH and not mode & stat.S_ISVTX:
-            raise FileError(f"{path}: everybody may write to this folder; take that permission away (chmod o-w)")
+            raise FileError(f"{path}: the directory is world-writable; remove that permission (chmod o-w)")
         yield folder
     finally:
         os.close(folder)
@@ -103,7 +103,7 @@ def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
     try:
         return _follow(path, flags, way), way
     except FileNotFoundError as error:
-        raise FileError(f"{path}: it is a symbolic link, and there is no file behind it; mend the link") from error
+        raise FileError(f"{path}: it is a dangling symbolic link; fix the link") from error
     except OSError as error:
         raise explain_error(error, path) from error
 
@@ -179,7 +179,9 @@ def _link(name: str, folder: int, status: os.stat_result, count: int, path: str,
     if way is not None:
         way.setdefault(status.st_uid, name)
     elif status.st_uid not in (0, os.geteuid()):
-        raise FileError(f"{path}: {name} on the way is another user's symbolic link; name the folder itself")
+        raise FileError(
+            f"{path}: the path component {name} is another user's symbolic link; give the real path of the directory"
+        )
     if count > _LINK_LIMIT:
         raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
     return os.readlink(name, dir_fd=folder)
@@ -190,11 +192,11 @@ def check_writable(path: str) -> None:
     if not os.path.lexists(path):
         path = os.path.dirname(path)
     if not os.path.lexists(path):
-        _predictions.presume(FileMissing(f"{path}: the folder does not exist; create it first"))
+        _predictions.presume(FileMissing(f"{path}: the directory does not exist; create it first"))
         return
     with opened(path, to_write=True) as folder:
         if os.fstatvfs(folder).f_flag & os.ST_RDONLY:
-            raise FileError(f"{path}: the file system is read-only; use another folder")
+            raise FileError(f"{path}: the file system is read-only; use another directory")
         if not os.access(".", os.W_OK | os.X_OK, dir_fd=folder, effective_ids=os.access in os.supports_effective_ids):
             raise explain_denied(path)
 
@@ -229,9 +231,9 @@ def make_folder(path: str, mode: int) -> None:
     except OSError as error:
         raise explain_error(error, path) from error
     if not stat.S_ISDIR(existing.st_mode):
-        raise FileError(f"{path}: it is not a folder")
+        raise FileError(f"{path}: it is not a directory")
     if existing.st_uid not in (0, os.geteuid()):
-        raise FileError(f"{path}: the folder belongs to another user; use another folder")
+        raise FileError(f"{path}: the directory belongs to another user; use another directory")
 
 
 def _make_folder(parent: str, name: str, mode: int) -> None:

@@ -83,7 +83,7 @@ def lock_folders(folders: Sequence[int]) -> None:
     # Two paths may lead to one folder; a second lock on it would wait for the first.
     unique = dict(sorted((os.fstat(folder)[1:3], folder) for folder in folders)).values()
     if not _wait_for(lambda: all(_lock_folder(folder) for folder in unique), _FOLDER_PATIENCE):
-        raise FileError("another process keeps the keys' folder locked; try again later")
+        raise FileError("another process holds the lock on the key directory; try again later")
 
 
 def _wait_for(attempt: Callable[[], bool], patience: float) -> bool:
@@ -103,7 +103,7 @@ def _lock_folder(folder: int) -> bool:
         return False
     except OSError as error:
         if error.errno not in _NO_LOCKS:
-            raise _folders.explain_error(error, "the lock on the keys' folder") from error
+            raise _folders.explain_error(error, "the lock on the key directory") from error
     return True
 
 
@@ -137,7 +137,7 @@ class _NamedLock:
         """Lock an open file; False also when the file went with its last holder, so that others find another one."""
         status = os.fstat(file)
         if not stat.S_ISREG(status.st_mode):
-            raise FileError(f"{self.path} is no file: remove it, and find out who made it")
+            raise FileError(f"{self.path} is not a regular file: remove it, and find out who created it")
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return os.path.samestat(status, os.stat(self._name, dir_fd=self._folder, follow_symlinks=False))

@@ -29,7 +29,7 @@ def create(name: str) -> int:
     make = getattr(ctypes.CDLL(None, use_errno=True), "memfd_create", None)
     descriptor: int = make(name.encode(), _CLOSED_IN_PROGRAMS) if make else -1
     if descriptor < 0:
-        raise OSError(ctypes.get_errno() or errno.ENOSYS, "this system has no files in memory")
+        raise OSError(ctypes.get_errno() or errno.ENOSYS, "this system does not support in-memory files")
     return descriptor
 
 

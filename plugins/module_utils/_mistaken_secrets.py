@@ -17,10 +17,10 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
-_CAUSE = "it has a line break, as `echo TEXT | ansible-vault encrypt_string` and YAML's | put behind a text"
-_REMEDY = "give it without one (`printf %s TEXT | ansible-vault encrypt_string`)"
-_BLANK = "it ends with a blank, which nobody sees"
-_NONE = "it is the word None, which Ansible takes for what was typed when there is no terminal"
+_CAUSE = "it contains a line break, such as the one that `echo TEXT | ansible-vault encrypt_string` or YAML's | appends"
+_REMEDY = "remove the line break (`printf %s TEXT | ansible-vault encrypt_string`)"
+_BLANK = "it ends with whitespace"
+_NONE = "it is the word None, which Ansible substitutes for a prompt's answer when there is no terminal"
 
 
 def has_line_break(secret: object) -> bool:
@@ -33,9 +33,9 @@ def _find_mistake(secret: object) -> tuple[str, str] | None:
     if has_line_break(secret):
         return _CAUSE, _REMEDY
     if isinstance(secret, str) and secret != secret.rstrip(" \t\u00a0"):
-        return _BLANK, "give it without one"
+        return _BLANK, "remove the whitespace"
     if secret == str(None):
-        return _NONE, "run this in a terminal, or give another one in a file that only you can read (-e @FILE)"
+        return _NONE, "run this in a terminal, or give the secret in a file that only you can read (-e @FILE)"
     return None
 
 
@@ -48,14 +48,14 @@ def refuse_new(option: str, secret: str | None) -> None:
 def refuse_in_header(option: str, secret: str | None) -> None:
     """Raise OptionError for a credential that HTTP cannot carry; its library would quote it."""
     if has_line_break(secret):
-        raise OptionError(f"{option}: {_CAUSE}, and no server takes it so; {_REMEDY}")
+        raise OptionError(f"{option}: {_CAUSE}, and cannot be sent in an HTTP header; {_REMEDY}")
 
 
 def make_warnings(spec: dict, params: dict) -> list[str]:
     """One for every option whose secret has one; it is used as it is."""
     mistakes = {name: _find_mistake(secret) for name, secret in _masking.find_secrets(spec, params)}
     return [
-        f"{name}: {mistake[0]}. It is used as it is; unless it was set so, {mistake[1]}"
+        f"{name}: {mistake[0]}. It is used unchanged; if that is not intended, {mistake[1]}"
         for name, mistake in mistakes.items()
         if mistake
     ]

@@ -82,8 +82,8 @@ def controller_only(argument_spec: dict) -> None:
     """Be a module whose action plugin does all the work: where it gets as far as a host, it fails and says why."""
     module = AnsibleModule(argument_spec=argument_spec, supports_check_mode=True)
     module.fail_json(
-        msg="This module works on the controller only, where its action plugin was not found. Run it from a "
-        "playbook by its full name, with the whole collection keyops.lifecycle installed.",
+        msg="This module runs only on the controller, and its action plugin was not found there. Install the "
+        "complete collection keyops.lifecycle, and call the module from a playbook by its fully qualified name.",
         error_class="OptionError",
     )
 

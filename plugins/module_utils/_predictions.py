@@ -24,7 +24,7 @@ def presume(error: KeyopsError) -> None:
     warnings = _state["warnings"]
     if warnings is None:
         raise error
-    warnings[f"{error}. This check run presumes that an earlier task does it"] = None
+    warnings[f"{error}. Check mode assumes that an earlier task takes care of this"] = None
 
 
 def make_warnings() -> list[str]:

@@ -138,7 +138,7 @@ def _dump(receipt: Receipt) -> bytes:
 def _check(receipt: Receipt) -> None:
     for value in (receipt.key_id, receipt.sealed_key, receipt.log_digest):
         if not _DIGEST.fullmatch(value):
-            raise FormatError("a receipt names a key or digest that is not 64 hex digits")
+            raise FormatError("a key ID or digest in the receipt is not 64 hex digits")
     if receipt.log_number < 0:
         raise FormatError("a receipt's log number is negative")
 

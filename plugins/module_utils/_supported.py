@@ -33,8 +33,8 @@ def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
     if not present or (present >= oldest and present[: len(newest)] <= newest):
         return ""
     return (
-        f"{name} {version} on {side} is outside of what keyops.lifecycle was tested with ({bounds[0]} to {bounds[1]}); "
-        "it goes on. See docs/reference/supported.md"
+        f"{name} {version} on {side} is outside the versions that keyops.lifecycle was tested with ({bounds[0]} to "
+        f"{bounds[1]}); continuing. See docs/reference/supported.md"
     )
 
 

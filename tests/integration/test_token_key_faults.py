@@ -225,10 +225,13 @@ def test_locks_are_no_links_of_others_and_no_pipes(host: TokenHost, tmp_path: Pa
     with library.locked(str(folder.parent), [host.store.library]):
         (lock,) = folder.iterdir()
     os.mkfifo(lock)
-    with pytest.raises(FileError, match="is no file"), library.locked(str(folder.parent), [host.store.library]):
+    with (
+        pytest.raises(FileError, match="is not a regular file"),
+        library.locked(str(folder.parent), [host.store.library]),
+    ):
         pass
     folder.chmod(0o777)
-    with pytest.raises(FileError, match="everybody"), library.locked(str(folder.parent), [host.store.library]):
+    with pytest.raises(FileError, match="world-writable"), library.locked(str(folder.parent), [host.store.library]):
         pass
 
 

@@ -68,16 +68,21 @@ class Authority:
         self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
         for certificate, above in zip(self.chain, self.chain[1:]):
             if certificate.issuer != above.subject:
-                raise OptionError("certificate: the authority's own one comes first, then the one above it, and so on")
+                raise OptionError(
+                    "certificate: the chain is out of order; put the CA's own certificate first, then its issuer's, "
+                    "and so on"
+                )
         self.begin = max(read_moment(certificate, "not_valid_before") for certificate in self.chain)
         self.end = min(read_moment(certificate, "not_valid_after") for certificate in self.chain)
 
     def check_key(self, key: Any) -> None:
         """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
         if identity.key_id_of_public_key(key.public_key()) != self.key_id:
-            raise OptionError("certificate: its first certificate belongs to another key than key")
+            raise OptionError("certificate: the first certificate does not match key")
         if not self.begin <= times.now() < self.end:
-            raise OptionError(f"certificate: the authority is valid from {self.begin} to {self.end}, and not now")
+            raise OptionError(
+                f"certificate: the CA certificate is expired or not yet valid (valid from {self.begin} to {self.end})"
+            )
 
     @property
     def may_sign_crls(self) -> bool:
@@ -120,17 +125,17 @@ class Authority:
     def _check(self, request: x509.CertificateSigningRequest, content: request_profiles.Content) -> None:
         length = self._find_path_length()
         if content.certificate_authority and length is not None and length < 0:
-            raise IssuerRefused("the authority may certify no other authority (its path length)")
+            raise IssuerRefused("the CA's path length constraint forbids issuing CA certificates")
         alternatives = _make_extension(request, x509.SubjectAlternativeName)
         names = name_constraints.names_of(request.subject, list(alternatives or ()))
         for certificate in self.chain:
             constraints = _make_extension(certificate, x509.NameConstraints)
             beyond = name_constraints.list_beyond(constraints, names) if constraints else []
             if beyond:
-                raise IssuerRefused(f"the authority may not certify {', '.join(beyond[:3])} (its name constraints)")
+                raise IssuerRefused(f"the CA's name constraints do not permit {', '.join(beyond[:3])}")
             beyond = _list_beyond_purposes(_make_extension(certificate, x509.ExtendedKeyUsage), content.purposes)
             if beyond:
-                raise IssuerRefused(f"the authority may not certify for {', '.join(beyond)} (its extended key usage)")
+                raise IssuerRefused(f"the CA's extended key usage does not permit {', '.join(beyond)}")
 
     def _find_path_length(self) -> int | None:
         """The path length of an authority right below this one; None for any, less than 0 when there may be none."""
@@ -148,7 +153,7 @@ def make_links(options: Mapping[str, Any]) -> list[x509.ExtensionType]:
     urls = {name: options[name] for name in ("crl_url", "ca_issuers_url", "ocsp_url") if options.get(name)}
     for name, url in urls.items():
         if not re.fullmatch(r"[a-z]+://[!-~]+", url):
-            raise OptionError(f"{name}: it is not a URL in ASCII; write it like http://pki.example.com/ca.crl")
+            raise OptionError(f"{name}: not an ASCII URL, such as http://pki.example.com/ca.crl")
     names = {name: x509.UniformResourceIdentifier(url) for name, url in urls.items()}
     methods = {
         "ocsp_url": AuthorityInformationAccessOID.OCSP,
@@ -180,12 +185,13 @@ def _read(content: bytes) -> tuple[x509.Certificate, ...]:
             constraints = _make_extension(certificate, x509.BasicConstraints)
             if not constraints or not constraints.ca or "keyCertSign" not in (facts.key_usage or ("keyCertSign",)):
                 raise OptionError(
-                    f"certificate: {certificate.subject.rfc4514_string()} is no authority and may not certify"
+                    f"certificate: {certificate.subject.rfc4514_string()} is not a CA certificate that may sign "
+                    "certificates"
                 )
     except (FormatError, ValueError, UnsupportedAlgorithm, x509.DuplicateExtension) as error:
         raise OptionError(f"certificate: it cannot be read: {error}") from error
     if not loaded:
-        raise OptionError("certificate: the file has no certificate")
+        raise OptionError("certificate: the file contains no certificate")
     return loaded
 
 
@@ -199,18 +205,22 @@ def _read_request(
         further = [part.oid.dotted_string for part in request.extensions if type(part.value).__name__ not in _KNOWN]
         unknown = [oid for oid in further if oid not in extensions]
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType) as error:
-        raise IssuerRefused("it is no certificate request in PEM that can be read; make it with csr") from error
+        raise IssuerRefused("it is not a valid PEM CSR; create one with the module csr") from error
     if not verified:
         raise IssuerRefused(
-            "the key has not signed its request, so nothing shows that its owner has it; make it with csr, and have "
-            "keys that cannot sign (X25519, X448) certified by another issuer"
+            "the CSR is not signed by its key, so there is no proof of possession; create it with the module csr, "
+            "and use another issuer for keys that cannot sign (X25519, X448)"
         )
     if unknown:
-        raise IssuerRefused(f"it has the extension {unknown[0]}, which is certified only when extensions names it")
+        raise IssuerRefused(f"it requests the extension {unknown[0]}, which is not listed in extensions")
     if not content.key_usage:
-        raise IssuerRefused("it says no key usage, so it would allow everything; make it with csr")
+        raise IssuerRefused(
+            "it has no key usage, so the certificate would allow every use; create it with the module csr"
+        )
     if "keyCertSign" in content.key_usage and not content.certificate_authority:
-        raise IssuerRefused("it wants to sign certificates and is no authority's; ask with certificate_authority: true")
+        raise IssuerRefused(
+            "it requests certificate signing but is not a CSR for a CA; create it with certificate_authority: true"
+        )
     return request, content
 
 

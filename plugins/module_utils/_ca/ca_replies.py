@@ -57,7 +57,7 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
     except FormatError as error:
         raise FormatError(f"{source}: no certificate can be read from it: {error}") from error
     if not 0 < len(blocks) <= _MOST:
-        raise FormatError(f"{source}: it has {len(blocks)} certificates, and 1 to {_MOST} were expected")
+        raise FormatError(f"{source}: it contains {len(blocks)} certificates; expected 1 to {_MOST}")
     return tuple(certificate_reading.read_der(block, source) for block in blocks)
 
 

@@ -60,8 +60,8 @@ class Crl:
         """Raise StateError if the records have lost a revocation that the CRL has."""
         if lost := sorted(self._entries.keys() - revocations.keys()):
             raise StateError(
-                f"{self.path} lists the serial number {lost[0]}, and the CA's records do not: restore the directory "
-                "revoked from a backup"
+                f"{self.path} lists the serial number {lost[0]}, which is missing from the CA's records: restore the "
+                "directory revoked from a backup"
             )
 
     def list_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:

@@ -37,14 +37,14 @@ _DAMAGES = (
     *(OSError, EOFError, ValueError, RuntimeError),
     *(zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError),
 )
-_DAMAGED = "the archive is cut off or altered"
+_DAMAGED = "the archive is truncated or altered"
 
 
 def require_read(begin: bytes) -> None:
     """Raise DataUnsupported for a file that begins as an archive that nobody here looks into."""
     if begin.startswith(_NOT_READ):
         raise DataUnsupported(
-            "it is an archive (.7z or .rar) that is not looked into: unpack it (7z x), and name the folder"
+            "it is an unsupported archive (.7z or .rar): unpack it (7z x) and use the directory as the source"
         )
 
 
@@ -96,7 +96,7 @@ class _Member:
             raise DataDamaged(_DAMAGED) from error
         self._left[0] -= len(piece)
         if self._left[0] < 0:
-            raise DataTooLarge("the archive holds far more than its size: unpack it by hand")
+            raise DataTooLarge("the archive's compression ratio exceeds the limit: unpack it by hand")
         return piece
 
 
@@ -109,12 +109,12 @@ def _read_members(content: Any) -> Iterator[_Member]:
         members = _read_zip(content) if begin.startswith(ZIP) else _read_tar(content, packed)
         for number, (name, reader) in enumerate(members):
             if number > _MOST_FILES:
-                raise DataTooLarge("the archive has more files than any")
+                raise DataTooLarge("the archive contains too many files")
             yield _Member(name, reader, left)
     except NotImplementedError as error:
         raise DataUnsupported(
-            "the archive is packed in a way that is not read here, as Windows does with large files: unpack it (7z x), "
-            "and name the folder"
+            "the archive uses an unsupported compression method, as Windows does for large files: unpack it (7z x) "
+            "and use the directory as the source"
         ) from error
     except _DAMAGES as error:
         raise DataDamaged(_DAMAGED) from error
@@ -175,6 +175,6 @@ def _write(member: _Member, folder: str) -> bool:
 
 def _explain(count: int) -> DataUnsupported:
     return DataUnsupported(
-        f"{count} file{'s' * (count > 1)} in the archive did not come out: under a password, a link, or a name that is "
-        "no file's. Unpack it by hand (7z x), and name the folder"
+        f"{count} file{'s' * (count > 1)} in the archive could not be extracted (password-protected, a link, or an "
+        "invalid name). Unpack it by hand (7z x) and use the directory as the source"
     )

@@ -57,7 +57,7 @@ def read_exactly(plain: Any, size: int) -> bytes:
             pieces.append(piece)
             left -= len(piece)
     except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
-        raise DataDamaged("what is compressed is cut off or altered") from error
+        raise DataDamaged("the compressed data is truncated or altered") from error
     return b"".join(pieces)
 
 
@@ -70,7 +70,9 @@ def begin_compression(kind: str) -> Any:
     if kind == GZIP:
         return zlib.compressobj(wbits=31)
     if kind == ZSTD:
-        raise DataUnsupported("it is compressed with Zstandard: decompress it with zstd -d, and name what comes out")
+        raise DataUnsupported(
+            "it is compressed with Zstandard: decompress it with zstd -d and use the result as the source"
+        )
     return bz2.BZ2Compressor() if kind == BZIP2 else lzma.LZMACompressor()
 
 
@@ -114,7 +116,5 @@ class _Checked:
 def _find_zstd() -> str:
     program = optional_programs.find(optional_programs.ZSTD)
     if program is None:
-        raise DataUnsupported(
-            "it is compressed with Zstandard, for which the program zstd is needed: install the package"
-        )
+        raise DataUnsupported("it is compressed with Zstandard, which requires the program zstd: install the package")
     return program

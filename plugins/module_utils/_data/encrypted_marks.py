@@ -46,8 +46,8 @@ def _write_forms(mark: bytes) -> list[bytes]:
 #: What each mark says, with what to do about it.
 _CMS, _RIGHTS, _PGP = "encrypted message (CMS)", "message under rights management (RMS)", "OpenPGP message"
 _NEXT_STEPS = {
-    _CMS: "take it out by hand, and name it as a source of its own",
-    _RIGHTS: "an administrator of Microsoft 365 exports such mails decrypted (eDiscovery)",
+    _CMS: "extract it by hand and give it as a separate source",
+    _RIGHTS: "a Microsoft 365 administrator can export such messages decrypted (eDiscovery)",
     _PGP: "decrypt it with gpg --decrypt, which needs the owner's OpenPGP key",
 }
 #: What the forms of a mark have in common, which is looked for first; the forms; what they say.
@@ -108,6 +108,4 @@ def find_leftovers(output: Any) -> DataUnsupported | None:
         return None
     what = ", ".join(f"{count} x {name}" for name, count in counts.items())
     steps = "; ".join(_NEXT_STEPS[name] for name in counts)
-    return DataUnsupported(
-        f"something in it is still encrypted, in a form or a place that is not read ({what}): {steps}"
-    )
+    return DataUnsupported(f"part of it is still encrypted, in an unsupported format or location ({what}): {steps}")

@@ -72,7 +72,7 @@ def write_outputs(job: Job, results: list[Result]) -> list[Result]:
                 kept_plaintext.require_no_loss(result.dest, job.made.read_origin(result.dest), result.item)
                 replaced.append(result)
             else:
-                raise FileError(f"{result.dest}: it exists and holds something else; move it away")
+                raise FileError(f"{result.dest}: it exists with different content; move it away")
         except FileError as error:
             done.append(_fail(result, error))
     for group, write in ((new, _files.write_new), (replaced, _files.replace_all)):

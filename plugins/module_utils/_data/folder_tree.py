@@ -96,7 +96,7 @@ def recover(
     missing = [] if job.check_mode else [path for path in outputs if not os.path.lexists(path)]
     tally.require_complete(sum(file.size for file in files))
     if missing:
-        raise FileError(f"{missing[0]}: it was removed while this ran; run again")
+        raise FileError(f"{missing[0]}: it was removed during the run; run again")
     return changed, outputs
 
 
@@ -115,7 +115,11 @@ def _recover_batch(job: Job, names: set[str], batch: list[File]) -> list[Result]
 def _recover_file(job: Job, names: set[str], file: File) -> Result:
     src, dest = os.path.join(job.root, file.path), os.path.join(job.dest, file.path)
     if not file.is_regular:
-        return Result(file, Item(file.path, FAILED, "DataUnsupported", "it is a link or no file, and not copied"), "")
+        return Result(
+            file,
+            Item(file.path, FAILED, "DataUnsupported", "it is a link or not a regular file, and was not copied"),
+            "",
+        )
     try:
         with streamed_output.opened(src) as opened:
             begin = os.pread(opened, file_kinds.LOOKED_AT, 0)

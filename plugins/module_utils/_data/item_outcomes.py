@@ -157,8 +157,8 @@ class Tally:
         for what, items, whole in (("source", self.read, read), ("output", self.written, written)):
             if whole is not None and items != whole:
                 raise HostError(
-                    f"{self.src}: the items have {items} bytes of the {what}, which has {whole}: something would be "
-                    "missing, so nothing was written. This is a defect: please report it"
+                    f"{self.src}: the items cover {items} bytes of the {what}, which has {whole}; nothing was written "
+                    "because data would be lost. This is a defect: please report it"
                 )
 
     def facts(self) -> dict:

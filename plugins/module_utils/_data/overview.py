@@ -18,24 +18,24 @@ _WIDTH = 100
 #: For each class of error: what it means, and what to do. Others are obstacles of the host, whose detail says it.
 _REASONS = {
     "NoKeyForData": (
-        "encrypted to somebody else, or with a key that was not there",
+        "encrypted to somebody else, or to a key that was not provided",
         "Look for an older or a newer key of the owner, and run again with it.",
     ),
     "DataNotOpened": (
-        "the key does not open it, or it was altered",
+        "the key does not decrypt it, or it was altered",
         "Compare it with a backup, or ask the sender for it.",
     ),
-    "DataDamaged": ("cut off or damaged", "Compare it with a backup, or ask the sender for it."),
+    "DataDamaged": ("truncated or damaged", "Compare it with a backup, or ask the sender for it."),
     "DataUnsupported": (
-        "a link, or encrypted in a way or in a kind of file that is not read here",
+        "a link, or an unsupported kind of encryption or file",
         "The details say what it is, and which program opens it.",
     ),
-    "DataTooLarge": ("too large to be looked at", "Have it decrypted by hand: openssl cms -decrypt."),
-    "NotEncrypted": ("said to be encrypted, and is not", "Nothing: it can be read as it is."),
+    "DataTooLarge": ("too large to be examined", "Decrypt it by hand: openssl cms -decrypt."),
+    "NotEncrypted": ("marked as encrypted, but not encrypted", "Nothing: it can be read as it is."),
 }
 _OBSTACLE = (
-    "something on the computer that decrypts stood in the way",
-    "Remove it, as the details say, and run again.",
+    "a problem on the computer that ran the decryption",
+    "Fix the problem that the details describe, and run again.",
 )
 
 
@@ -52,22 +52,22 @@ def write_overview(rows: Sequence[Mapping[str, Any]], report: str | None, case: 
     lines = [f"{name + ':':<9}{text}" for name, text in case.items()]
     lines += [""] if case else []
     lines += [
-        f"{readable:,} of {total['items']:,} mails and files can be read:",
-        f"{total['decrypted']:>9,}  were encrypted, and are decrypted now",
+        f"{readable:,} of {total['items']:,} messages and files can be read:",
+        f"{total['decrypted']:>9,}  were encrypted and are now decrypted",
         f"{total['kept']:>9,}  were not encrypted",
         "",
         f"{total['failed']:,} cannot be read." if total["failed"] else "Nothing is missing.",
     ]
     lines += _explain_failures(rows)
     if total["failed"]:
-        lines += ["", "What cannot be read is in the output as it was, unless the details below say otherwise."]
+        lines += ["", "Unreadable items are copied to the output unchanged, unless the details below say otherwise."]
     lines += ["", "Sources", "-------"]
     for row in rows:
         missing = f", {row['failed']:,} cannot be read" if row["failed"] else ""
         lines.append(f"{row['src']}: {row['items']:,}{missing}\n    in {row['dest']}")
     if total["failed"]:
         lines += ["", "What cannot be read", "-------------------", *_list_failures(rows)]
-        lines += [f"The whole list: {report}"] if report else []
+        lines += [f"Full list: {report}"] if report else []
     return "\n".join(lines) + "\n"
 
 

@@ -131,7 +131,7 @@ class _Worker:
                 os.close(descriptor)
 
     def _explain_death(self) -> HostError:
-        return HostError("a process that decrypts ended unexpectedly; there may not be enough memory. Run again")
+        return HostError("a decryption process exited unexpectedly, possibly for lack of memory. Run again")
 
 
 @contextlib.contextmanager

@@ -67,7 +67,7 @@ def read_state_at(path: str) -> dict | None:
     except OSError as error:
         raise explain_error(error, path) from error
     if not stat.S_ISREG(status.st_mode):
-        raise FileError(f"{path}: it is not a regular file; move it away, or name another place")
+        raise FileError(f"{path}: it is not a regular file; move it away, or choose another path")
     return _describe_state(status)
 
 
@@ -79,7 +79,7 @@ def require_same(path: str, content: bytes) -> None:
     """Raise FileError unless the file at the place holds exactly this."""
     state = read_state_at(path)
     if state is None or state["size"] != len(content) or _files.read_file(path, len(content)) != content:
-        raise FileError(f"{path}: it exists and holds something else; name another place, or move it away")
+        raise FileError(f"{path}: it exists with different content; choose another path, or move it away")
 
 
 def holds(path: str, content: bytes) -> bool:

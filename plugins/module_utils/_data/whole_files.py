@@ -85,7 +85,7 @@ def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> 
             job.keep(before, existing)
             return False
         if existing is not None and not job.is_ours(existing):
-            raise FileError(f"{job.dest}: it exists and holds something else; name another place, or move it away")
+            raise FileError(f"{job.dest}: it exists with different content; choose another path, or move it away")
         if existing is not None:
             kept_plaintext.require_no_loss(job.dest, job.earlier, tally)
         job.keep(before, output.finish())
@@ -161,7 +161,7 @@ def _recover_large(job: WholeFile, file: int, size: int, output: Any, tally: Tal
             archives.require_read(os.pread(file, 64, 0))
             disk_image.require_no_windows(file, job.src)
             if encrypted_marks.count_in_file(file, 0, size):
-                raise DataTooLarge(f"it has more than {LARGEST >> 20} MiB, and something in it is encrypted")
+                raise DataTooLarge(f"it is larger than {LARGEST >> 20} MiB and has encrypted content")
             output.copy(file, 0, size)
             tally.add(Item("", KEPT), size, output.size)
             return
@@ -205,7 +205,7 @@ def _unpack(kind: str, file: int, size: int, plain: IO[bytes]) -> None:
         while piece := compression.read_exactly(reader, _PIECE):
             plain.write(piece)
             if plain.tell() > max(_MOST_UNPACKED, _MOST_TIMES * size):
-                raise DataTooLarge("what is compressed is far larger than mail can be: decompress it by hand")
+                raise DataTooLarge("the decompressed data exceeds the size limit: decompress it by hand")
         plain.flush()
 
 
@@ -221,5 +221,5 @@ def _write_utf8(file: int, size: int, plain: IO[bytes]) -> None:
             piece = os.pread(file, min(_PIECE, size - place), place)
             plain.write(decoder.decode(piece, place + _PIECE >= size).encode("utf-8", "surrogatepass"))
     except UnicodeDecodeError as error:
-        raise DataDamaged("the text in UTF-16 is cut off or altered") from error
+        raise DataDamaged("the UTF-16 text is truncated or altered") from error
     plain.flush()

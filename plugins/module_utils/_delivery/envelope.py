@@ -53,7 +53,7 @@ def check_mail(mail: Mail) -> None:
     """Raise OptionError for what would not stay in its line of the header."""
     for option, text in (("from", mail.sender), ("to", mail.recipient), ("subject", mail.subject)):
         if not _PRINTABLE.fullmatch(text) or len(text) > 200:
-            raise OptionError(f"encrypt_to.{option}: it may hold printable ASCII characters only, at most 200")
+            raise OptionError(f"encrypt_to.{option}: it must be at most 200 printable ASCII characters")
 
 
 def as_cms(content: bytes, certificate: bytes) -> bytes:

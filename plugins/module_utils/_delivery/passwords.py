@@ -26,13 +26,13 @@ def check(password: str) -> None:
     """Raise OptionError for a password that tools read differently, or that is too short."""
     if not all(" " <= letter <= "~" for letter in password) or password != password.strip():
         raise OptionError(
-            "password: tools disagree about passwords with anything but the characters of ASCII, or with spaces around "
-            "them; give another one, or let one be generated with password_to"
+            "password: non-ASCII characters and leading or trailing spaces are not portable between tools; give "
+            "another password, or generate one with password_to"
         )
     if len(password) < _SHORTEST:
         raise OptionError(
-            f"password: a password of fewer than {_SHORTEST} characters is guessed from the file; give a longer one, "
-            "or let one be generated with password_to"
+            f"password: a password of fewer than {_SHORTEST} characters can be guessed offline; give a longer one, or "
+            "generate one with password_to"
         )
 
 

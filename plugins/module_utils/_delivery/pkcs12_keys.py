@@ -61,8 +61,8 @@ class Bundle:
         """Raise KeyUnreadable if a key that may only sign (RSASSA-PSS, a Windows mark) would look like any other."""
         if self.hides_type:
             raise KeyUnreadable(
-                "its private key is encrypted in an outdated way (RC2 or RC4) that hides whether it may only sign; "
-                "install pycryptodomex (role keyops.lifecycle.prepare), or write the file anew with openssl pkcs12"
+                "its private key is encrypted with a legacy cipher (RC2 or RC4), so its key usage cannot be checked; "
+                "install pycryptodomex (role keyops.lifecycle.prepare), or re-export the file with openssl pkcs12"
             )
 
     def key(self, name: str, path: str) -> PrivateKey:
@@ -80,11 +80,11 @@ class Bundle:
             return meant[0]
         if not self.keys:
             raise KeyUnreadable("the PKCS#12 file holds no private key, only certificates")
-        what = f"{len(meant)} of them are meant by {name!r}" if name else "one has to be named"
+        what = f"{len(meant)} of them match {name!r}" if name else "one must be selected"
         listed = [f"{path}#{self._name_of(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]
         more = f", and {len(listed) - _MOST_NAMED} more" if len(listed) > _MOST_NAMED else ""
         raise KeyUnreadable(
-            f"the PKCS#12 file holds {len(self.keys)} private keys, and {what}. Give for key: "
+            f"the PKCS#12 file holds {len(self.keys)} private keys, and {what}. Set key to one of: "
             f"{', '.join(listed[:_MOST_NAMED])}{more}"
         )
 

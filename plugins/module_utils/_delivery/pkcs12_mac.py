@@ -97,13 +97,13 @@ def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
         mac, keys = _read_classic(kind, fields, password)
     stated = _encode_octets(information[1])
     if not any(hmac.compare_digest(hmac.digest(key, content, mac.hash), stated) for key in keys):
-        raise WrongPassphrase("the password is another one, or the file was altered")
+        raise WrongPassphrase("the password is wrong, or the file was altered")
     return mac
 
 
 def _read_classic(kind: str, fields: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
     if kind not in _HASHES:
-        raise FormatError("the PKCS#12 file's MAC is of a kind that is not known here")
+        raise FormatError("the PKCS#12 file's MAC algorithm is unsupported")
     mac = Mac(HMAC, _HASHES[kind], fields[2].integer() if len(fields) == 3 else 1)
     _check_work(mac.iterations)
     salt, size = _encode_octets(fields[1]), _encode_size(mac.hash)
@@ -116,11 +116,11 @@ def _read_classic(kind: str, fields: list[der.Element], password: str) -> tuple[
 def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
     parts = [part.expect(der.SEQUENCE).children() for part in algorithm[1].expect(der.SEQUENCE).children()]
     if len(parts) != 2 or len(parts[0]) != 2 or not parts[1] or der.read_dotted(parts[0][0]) != _PBKDF2:
-        raise FormatError("the PKCS#12 file's MAC derives its key in a way that is not known here")
+        raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
     parameters = parts[0][1].expect(der.SEQUENCE).children()
     function, prf = der.read_dotted(parts[1][0]), der.read_dotted(parameters[-1].expect(der.SEQUENCE).children()[0])
     if len(parameters) != 4 or function not in _HMACS or prf not in _HMACS:
-        raise FormatError("the PKCS#12 file's MAC derives its key in a way that is not known here")
+        raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
     salt, (iterations, size) = _encode_octets(parameters[0]), (parameters[1].integer(), parameters[2].integer())
     _check_work(iterations)
     if not 20 <= size <= 64:  # RFC 9879 section 9: shorter ones are weak

@@ -115,7 +115,7 @@ def read_whole(data: bytes, password: str) -> Whole:
         WrongPassphrase, KeyUnreadable: as ``read``.
     """
     if data[:1] != b"\x30":
-        raise KeyUnreadable(f"it is {'a PEM file and ' if pem.looks_like_pem(data) else ''}no PKCS#12 file")
+        raise KeyUnreadable(f"it is {'a PEM file, ' if pem.looks_like_pem(data) else ''}not a PKCS#12 file")
     with _format_errors():
         return _read(data, password)
 
@@ -133,7 +133,7 @@ def _format_errors() -> Iterator[None]:
 def _read(data: bytes, password: str) -> Whole:
     fields = der.read_sequence(ber.to_der(data))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
-        raise FormatError("it does not begin like one")
+        raise FormatError("it does not start with a PKCS#12 header")
     safe = _read_authenticated_content(fields[1])
     mac = pkcs12_mac.check(fields[2], safe, password) if len(fields) == 3 else None
     # Without a MAC, anybody can have written it, and asked for any work.
@@ -151,8 +151,8 @@ def _read(data: bytes, password: str) -> Whole:
                 raise
             names = ", ".join(dict.fromkeys(scheme.text for scheme in schemes))
             raise FormatError(
-                f"the password is right, but this host does not know all ciphers in it ({names}); write it anew with "
-                "openssl pkcs12"
+                f"the password is correct, but this host does not support all of its ciphers ({names}); re-export it "
+                "with openssl pkcs12"
             ) from error
     return Whole(contents, tuple(schemes), mac, is_key_rewritten)
 
@@ -161,7 +161,7 @@ def _read_authenticated_content(element: der.Element) -> bytes:
     """The content that the MAC is made of: a ContentInfo of the type data."""
     kind, content = element.expect(der.SEQUENCE).children()[:2]
     if der.read_dotted(kind) != _DATA or content.tag != 0xA0:
-        raise FormatError("it is protected by a certificate, which is not read")
+        raise FormatError("it is protected by a certificate, which is unsupported")
     return der.read(content.body).expect(der.OCTET_STRING).body
 
 
@@ -172,11 +172,11 @@ def _open_by_library(data: bytes, password: str, contents: pkcs12.Contents, sche
         WrongPassphrase: it does not open them either.
     """
     if not any(scheme.text.startswith(("rc2", "rc4")) for scheme in schemes) or len(contents.keys) > 1:
-        raise WrongPassphrase("the password does not open all of it")
+        raise WrongPassphrase("the password decrypts only part of it")
     try:
         private_key, own, chain = load_key_and_certificates(data, password.encode("utf-8"))
     except ValueError as error:
-        raise WrongPassphrase("the password does not open it, or it is encrypted in an outdated way") from error
+        raise WrongPassphrase("the password is wrong, or the file uses a legacy cipher") from error
     if private_key is None:
         raise FormatError("it holds no private key")
     certificates = tuple(certificate.public_bytes(Encoding.DER) for certificate in ([own] if own else []) + chain)

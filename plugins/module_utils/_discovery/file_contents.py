@@ -128,7 +128,7 @@ def _in_pem(data: bytes) -> Iterator[FoundKey]:
 
 def _read_pem_key(piece: pem.Piece) -> FoundKey:
     if not piece.whole:
-        return FoundKey(None, None, None, KeyUnreadable("not a readable private key: a PEM block is cut off"))
+        return FoundKey(None, None, None, KeyUnreadable("not a readable private key: a PEM block is truncated"))
     mark = piece.label.encode("ascii") + b"-----\n"
     return read_key(b"-----BEGIN " + mark + piece.body.strip() + b"\n-----END " + mark)
 

@@ -22,10 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 LARGEST_PUBLIC_KEY = 16 * 1024
 
 _NOT_OPENED = {
-    "openpgp": "an OpenPGP private key; it is not opened",
-    "ssh1": "a private key of SSH protocol 1; it is not opened",
-    "pkcs12": "a PKCS#12 file that does not open",
-    "keystore": "a Java keystore that could not be read to its end; it was not opened",
+    "openpgp": "an OpenPGP private key; it is not parsed",
+    "ssh1": "an SSH protocol 1 private key; it is not parsed",
+    "pkcs12": "a PKCS#12 file that cannot be decrypted",
+    "keystore": "a Java keystore that could not be read completely; it was not decrypted",
 }
 
 
@@ -75,7 +75,7 @@ def read_key(data: bytes, container: str | None = None) -> FoundKey:
         return FoundKey(container, None, None, error)
     container = container or facts.container
     if len(facts.public_key) > LARGEST_PUBLIC_KEY:
-        return FoundKey(container, None, None, KeyUnreadable("its public key is larger than that of any key"))
+        return FoundKey(container, None, None, KeyUnreadable("its public key is too large"))
     # OpenSSH keeps the public half in clear; of the others facts without a passphrase mean that there is none.
     encrypted = key_file.is_encrypted(data) if facts.container == "openssh" else False
     return FoundKey(container, encrypted, replace(facts, container=container))
@@ -94,5 +94,5 @@ def make_unopened(
 def read_public_facts(public_key: bytes, container: str) -> KeyFacts:
     """The facts of a key of which only the public half is read."""
     if len(public_key) > LARGEST_PUBLIC_KEY:
-        raise FormatError("its public key is larger than that of any key")
+        raise FormatError("its public key is too large")
     return KeyFacts(identity.key_id(public_key), identity.algorithm_of(public_key), public_key, None, container)

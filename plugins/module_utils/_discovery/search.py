@@ -220,8 +220,8 @@ class _Search:
                 has_keys, has_trouble = has_keys or keys, has_trouble or trouble
         for count, text in (
             (links, "symbolic links were not followed"),
-            (elsewhere, "folders on other file systems were not entered"),
-            (cut, "files over 1 MiB were looked at up to there"),
+            (elsewhere, "directories on other file systems were skipped"),
+            (cut, "files over 1 MiB were examined only up to that size"),
         ):
             if count:
                 self._problems.add(f"{count} {text}")
@@ -330,7 +330,7 @@ def _read_facts(data: bytes, path: str) -> tuple[CertificateFacts | None, tuple[
     try:
         return certificate_reading.read_tolerantly(data, reading.show(path)), ()
     except FormatError as error:
-        return None, (f"broken certificate or certificate request: {error}",)
+        return None, (f"invalid certificate or CSR: {error}",)
 
 
 def _make_place(path: str, status: os.stat_result) -> Place:

@@ -54,7 +54,7 @@ def dumps(value: object) -> bytes:
     try:
         return json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode("utf-8")
     except UnicodeEncodeError as error:
-        raise FormatError("a text has a lone surrogate") from error
+        raise FormatError("a string contains a lone surrogate") from error
 
 
 def loads(data: bytes) -> Any:
@@ -89,7 +89,7 @@ def load_object(data: bytes, version: str, fields: Mapping[str, type]) -> dict:
     if not isinstance(value, dict):
         raise FormatError(f"{version}: not an object")
     if value.get("format") != version:
-        raise UnknownVersion(f"{version} was expected, the object says {str(value.get('format'))[:40]!r}")
+        raise UnknownVersion(f"{version} was expected, but the object's format is {str(value.get('format'))[:40]!r}")
     check_fields(value, {"format": str, **fields}, version)
     return value
 
@@ -108,7 +108,7 @@ def check_fields(value: Any, fields: Mapping[str, type], what: str) -> None:
 
 def _decode_text(value: object) -> str:
     if not isinstance(value, str):
-        raise FormatError("a text was expected")
+        raise FormatError("a string was expected")
     return value
 
 
@@ -126,4 +126,4 @@ def _check(value: object) -> None:
     elif isinstance(value, bool) or value is None or isinstance(value, str):
         return
     elif not isinstance(value, int) or abs(value) > _LIMIT:
-        raise FormatError("a value is not a text, an integer below 2**53, a boolean or null")
+        raise FormatError("a value is not a string, an integer below 2**53, a boolean or null")

@@ -80,7 +80,7 @@ def _parse(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
     if value["payloadType"] != payload_type:
         raise FormatError(f"a {payload_type} statement was expected")
     if len(value["signatures"]) != 1:
-        raise FormatError("an envelope has exactly one signature")
+        raise FormatError("an envelope must have exactly one signature")
     canonical.check_fields(value["signatures"][0], {"keyid": str, "sig": str}, "signature")
     return canonical.decode(value["payload"]), canonical.decode(value["signatures"][0]["sig"])
 

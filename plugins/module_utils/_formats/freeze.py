@@ -47,12 +47,12 @@ def parse(key_id: str, number: int, content: bytes) -> Freeze:
     try:
         value = canonical.load_object(content, VERSION, _FIELDS)
         if (value["key_id"], value["number"], value["state"]) != (key_id, number, "frozen"):
-            raise FormatError("it is about another key, number or state")
+            raise FormatError("its key, number or state does not match")
         if not all(isinstance(item, str) for item in value["evidence"]):
-            raise FormatError("its evidence is not a list of texts")
+            raise FormatError("its evidence is not a list of strings")
         times.parse(value["created"])
     except FormatError as error:
-        return Freeze(key_id, number, f"the freeze cannot be read and therefore holds: {error}", (), "")
+        return Freeze(key_id, number, f"the freeze cannot be read, so the key stays frozen: {error}", (), "")
     return Freeze(key_id, number, value["reason"], tuple(value["evidence"]), value["created"])
 
 

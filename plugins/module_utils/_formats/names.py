@@ -19,7 +19,7 @@ def check_name(text: object, what: str, longest: int = 200) -> None:
     """Raise FormatError unless ``text`` may be a key owner's or a group's name (docs/formats.md)."""
     if not isinstance(text, str) or not 1 <= len(text) <= longest or text != text.strip() or _CONTROL.search(text):
         raise FormatError(
-            f"{what} must have 1 to {longest} characters, no control characters and no space at its beginning or end"
+            f"{what} must have 1 to {longest} characters, no control characters and no leading or trailing space"
         )
 
 

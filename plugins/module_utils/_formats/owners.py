@@ -16,7 +16,10 @@ def suggest_alike(name: str, others: Iterable[str]) -> str:
     meant = next((owner for owner in sorted(others) if owner != name and _read(owner) == _read(name)), None)
     if meant is None:
         return ""
-    return f". The names read the same and have different characters: write it as {json.dumps(meant)}, in these quotes"
+    return (
+        f". The names look the same but consist of different characters: write it as {json.dumps(meant)}, including "
+        "the quotes"
+    )
 
 
 def _read(name: str) -> str:

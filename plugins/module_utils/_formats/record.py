@@ -121,16 +121,16 @@ def parse(data: bytes) -> Record:
     """
     value = _load(data)
     public_key = canonical.decode(value["public_key"])
-    _require(value["key_id"] == canonical.hash_bytes(public_key), "the key ID is not that of the public key")
+    _require(value["key_id"] == canonical.hash_bytes(public_key), "the key ID does not match the public key")
     _require(value["number"] >= 1, "the number is below 1")
-    _require(value["usage"] in ("key_transport", "key_agreement"), "the usage is not a nonsigning one")
+    _require(value["usage"] in ("key_transport", "key_agreement"), "the usage is not key_transport or key_agreement")
     check_digest(value["sealed_key"])
     times.parse(value["created"])
     _require(len(value["groups"]) >= 1, "there is no recovery group")
     agent_fields = _TOKEN_AGENT if "wrapping" in value else _AGENT
-    _require(value.get("wrapping", _WRAPPINGS[0]) in _WRAPPINGS, "the wrapping is not known")
+    _require(value.get("wrapping", _WRAPPINGS[0]) in _WRAPPINGS, "the wrapping is unknown")
     groups = tuple(_parse_group(item, agent_fields) for item in value["groups"])
-    _require(len({group.kek_id for group in groups}) == len(groups), "two groups have one KEK identifier")
+    _require(len({group.kek_id for group in groups}) == len(groups), "two groups have the same KEK identifier")
     members = {name: item for name, item in value.items() if name != "format"}
     return Record(
         **{
@@ -161,7 +161,7 @@ def check_id(value: str, option: str) -> str:
     if "REDACTED" in value:
         raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
     if not re.fullmatch("[0-9a-f]{64}", value):
-        raise OptionError(f"{option}: {value[:80]!r} is no ID; an ID has 64 lower-case hexadecimal digits")
+        raise OptionError(f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits")
     return value
 
 
@@ -183,8 +183,8 @@ def _parse_group(value: Any, agent_fields: dict) -> RecordedGroup:
     canonical.check_fields(value, _GROUP, "record group")
     agents = tuple(_parse_agent(item, agent_fields) for item in value["agents"])
     check_digest(value["kek_id"], 32)
-    _require(1 <= value["threshold"] <= len(agents) <= MOST_AGENTS, "the threshold does not fit the number of agents")
-    _require(len({agent.agent_id for agent in agents}) == len(agents), "an agent is named twice")
+    _require(1 <= value["threshold"] <= len(agents) <= MOST_AGENTS, "the threshold is invalid for the number of agents")
+    _require(len({agent.agent_id for agent in agents}) == len(agents), "an agent is listed twice")
     return RecordedGroup(value["name"], value["threshold"], value["kek_id"], agents)
 
 

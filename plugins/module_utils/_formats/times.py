@@ -82,7 +82,7 @@ def parse_duration(value: str, option: str) -> datetime.timedelta:
     start = now()
     length = find_period_end(start, value) - start if is_period(value) else None
     if not length:
-        raise OptionError(f"{option}: give a number with {UNITS} behind it, for example 24h")
+        raise OptionError(f"{option}: give a number followed by {UNITS}, for example 24h")
     if length > datetime.timedelta(days=90):
         raise OptionError(f"{option}: 90 days at most")
     return length

@@ -40,7 +40,7 @@ class _Reader:
         tag, size, start = self._header(place)
         self._left -= 1
         if depth > _DEEPEST or not self._left:
-            raise FormatError("BER: more elements, or deeper ones, than any key or certificate has")
+            raise FormatError("BER: too many elements, or nested too deeply")
         end = None if size is None else start + size
         if end is not None and end > len(self._data):
             raise FormatError("BER: truncated")
@@ -63,14 +63,14 @@ class _Reader:
             part, place = self.element(place, depth + 1)
             parts.append(part)
             if end is not None and place > end:
-                raise FormatError("BER: an element is longer than what it lies in")
+                raise FormatError("BER: an element is longer than its parent")
         return parts, place
 
     def _header(self, place: int) -> tuple[int, int | None, int]:
         """Tag, length (None: up to an end mark) and the place of the content."""
         data = self._data
         if len(data) < place + 2 or data[place] & 0x1F == 0x1F:
-            raise FormatError("BER: truncated, or a tag that no key or certificate has")
+            raise FormatError("BER: truncated, or an unsupported tag")
         tag, size, start = data[place], data[place + 1], place + 2
         if size == 0x80:
             return tag, None, start

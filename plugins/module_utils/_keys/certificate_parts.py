@@ -72,11 +72,11 @@ def _take_apart(data: bytes) -> tuple[Element, tuple[str, list[Element], Element
     # Read as a row of elements: OpenSSL's TRUSTED CERTIFICATE is a certificate and a second element, its settings.
     row = der.read(der.write(der.SEQUENCE, data)).children()
     if not row:
-        raise FormatError("it has no end, or is not base64")
+        raise FormatError("it has no END line, or is not base64")
     whole = row[0].expect(der.SEQUENCE)
     signed, *outer = whole.children() or [whole]
     if [element.tag for element in (signed, *outer)] != [der.SEQUENCE, der.SEQUENCE, der.BIT_STRING]:
-        raise FormatError("it is neither a certificate nor a certificate request")
+        raise FormatError("it is neither a certificate nor a CSR")
     fields = signed.children()
     take_apart = _request_fields if len(fields) < 5 else _read_certificate_fields
     return whole, take_apart(fields)
@@ -87,7 +87,7 @@ def _read_certificate_fields(fields: list[Element]) -> tuple[str, list[Element],
     if fields[0].tag == _VERSION:
         fields = fields[1:]
     if [element.tag for element in fields[:6]] != [der.INTEGER, *([der.SEQUENCE] * 5)]:
-        raise FormatError("it is neither a certificate nor a certificate request")
+        raise FormatError("it is neither a certificate nor a CSR")
     tagged = [element for element in fields[6:] if element.tag == _EXTENSIONS]
     return CERTIFICATE, fields, fields[5], lambda: [der.read(element.body) for element in tagged]
 
@@ -97,7 +97,7 @@ def _request_fields(fields: list[Element]) -> tuple[str, list[Element], Element,
     tags = [der.INTEGER, der.SEQUENCE, der.SEQUENCE, _ATTRIBUTES]
     # Some makers leave out empty attributes, against the RFC; OpenSSL reads that too.
     if [element.tag for element in fields] not in (tags, tags[:3]):
-        raise FormatError("it is neither a certificate nor a certificate request")
+        raise FormatError("it is neither a certificate nor a CSR")
     return REQUEST, fields, fields[2], lambda: _read_requested_extensions(fields[3:])
 
 
@@ -106,7 +106,7 @@ def _read_requested_extensions(attributes: list[Element]) -> list[Element]:
     for attribute in [attribute for field in attributes for attribute in field.children()]:
         members = attribute.expect(der.SEQUENCE).children()
         if [member.tag for member in members] != [der.OID, der.SET]:
-            raise FormatError("an attribute has the wrong form")
+            raise FormatError("an attribute is malformed")
         if der.read_dotted(members[0]) in _EXTENSION_REQUESTS:
             extensions += members[1].children()
     return extensions
@@ -118,7 +118,7 @@ def _read_extensions(lists: list[Element]) -> dict[str, bytes]:
     for extension in [extension for extensions in lists for extension in extensions.expect(der.SEQUENCE).children()]:
         fields = [element for element in extension.expect(der.SEQUENCE).children() if element.tag != _BOOLEAN]
         if [element.tag for element in fields] != [der.OID, der.OCTET_STRING]:
-            raise FormatError("an extension has the wrong form")
+            raise FormatError("an extension is malformed")
         name = der.read_dotted(fields[0])
         if name in contents:
             raise FormatError(f"it has the extension {name} twice")

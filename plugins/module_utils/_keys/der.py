@@ -42,7 +42,7 @@ class Element(NamedTuple):
             elements.append(_read_at(self.body, place))
             place += len(elements[-1].whole)
             if len(elements) > _MOST_CHILDREN:
-                raise FormatError("DER: more elements in one than any key or certificate has")
+                raise FormatError("DER: too many elements")
         return elements
 
     def expect(self, tag: int) -> Element:
@@ -52,7 +52,7 @@ class Element(NamedTuple):
             FormatError: it has another.
         """
         if self.tag != tag:
-            raise FormatError("DER: an element has another type than expected")
+            raise FormatError("DER: an element has an unexpected type")
         return self
 
     def integer(self) -> int:
@@ -86,7 +86,7 @@ def read(data: bytes) -> Element:
     """
     element = _read_at(data, 0)
     if len(element.whole) != len(data):
-        raise FormatError("DER: bytes follow the end")
+        raise FormatError("DER: trailing bytes")
     return element
 
 

@@ -17,7 +17,7 @@ import hashlib
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_UNKNOWN = "the elliptic curve is given by its parameters, and they are those of no curve that is known here"
+_UNKNOWN = "the key has explicit curve parameters that match no supported elliptic curve"
 
 #: SHA-256 of the DER INTEGERs prime, a, b and order, one after the other, to the curve's OID.
 _KNOWN = {

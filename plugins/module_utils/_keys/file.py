@@ -180,7 +180,7 @@ def _recognize(data: bytes) -> _Source:
         return _Source("traditional", True, block.content, block)
     source = _recognize_der(block.content)
     if block.label not in _LABELS[source.container]:
-        raise FormatError(f"the PEM block {block.label} holds something else")
+        raise FormatError(f"the content of the PEM block {block.label} does not match its label")
     return replace(source, block=block)
 
 
@@ -196,7 +196,7 @@ def _recognize_der(data: bytes) -> _Source:
         tags = [element.tag for element in der.read_sequence(data)]
     except FormatError as error:
         why = error if data[:1] == b"\x30" else pem.explain_none(data, "PRIVATE KEY")
-        raise FormatError(f"neither PEM nor DER of a private key: {why}") from error
+        raise FormatError(f"not a private key in PEM or DER: {why}") from error
     if tags[:3] == [der.INTEGER, der.SEQUENCE, der.OCTET_STRING]:
         return _Source("pkcs8", False, data)
     if tags == [der.SEQUENCE, der.OCTET_STRING]:
@@ -205,7 +205,7 @@ def _recognize_der(data: bytes) -> _Source:
         return _Source("traditional", False, data)
     if tags[:2] == [der.INTEGER, der.SEQUENCE]:
         raise FormatError(
-            "it is a PKCS#12 file, which is unsupported here; take the key out, with openssl pkcs12 -nocerts"
+            "it is a PKCS#12 file, which is unsupported here; extract the key with openssl pkcs12 -nocerts"
         )
     raise FormatError("the file holds no private key")
 

@@ -54,8 +54,8 @@ def _generate_on_curve(algorithm: str) -> Any:
     # Some systems' OpenSSL lacks brainpool's curves; which exception says it depends on the version.
     except (UnsupportedAlgorithm, ValueError, InternalError) as error:
         raise AlgorithmError(
-            f"algorithm: this host's OpenSSL does not have the curve of {algorithm}; choose ec-p256, or install "
-            "cryptography from PyPI, which brings its own"
+            f"algorithm: this host's OpenSSL does not support the curve of {algorithm}; choose ec-p256, or install "
+            "cryptography from PyPI, which includes its own OpenSSL"
         ) from error
 
 

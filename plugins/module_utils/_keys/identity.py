@@ -158,7 +158,7 @@ def curve_of(parameters: der.Element | None) -> str:
         FormatError: there are none, or numbers that are no known curve.
     """
     if parameters is None:
-        raise FormatError("the key does not say its elliptic curve")
+        raise FormatError("the key does not specify its elliptic curve")
     if parameters.tag == der.OID:
         return der.read_dotted(parameters)
     # Not at the top: nearly every key names its curve.
@@ -166,7 +166,7 @@ def curve_of(parameters: der.Element | None) -> str:
 
     curve, generator = explicit_curve.read(parameters)
     if encode_ec_public_key(curve, generator) != _compute_generator(curve):
-        raise FormatError("the elliptic curve has another generator than the known one")
+        raise FormatError("the elliptic curve has a non-standard generator")
     return curve
 
 

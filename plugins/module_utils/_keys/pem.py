@@ -63,7 +63,7 @@ class Piece:
             FormatError: it is cut off, or no base64.
         """
         if not self.whole:
-            raise FormatError(f"a PEM block is cut off: its last line, -----END {self.label}-----, is missing")
+            raise FormatError(f"a PEM block is truncated: its last line, -----END {self.label}-----, is missing")
         try:
             return base64.b64decode(b"".join(self._split()[1].split()), validate=True)
         except (ValueError, binascii.Error) as error:
@@ -160,7 +160,7 @@ def read_only(data: Text, labels: tuple[str, ...]) -> bytes:
     """
     blocks = read_contents(data, labels)
     if remove_nuls(data).count(_MARK) != 1:
-        raise FormatError("there are several blocks in it")
+        raise FormatError("it contains several PEM blocks")
     return blocks[0]
 
 
@@ -173,11 +173,11 @@ def read_private_key_block(data: bytes) -> Block:
     data = remove_nuls(data)
     blocks = list(split(data))
     if not all(piece.whole for piece in blocks) or len(blocks) != data.count(_MARK):
-        raise FormatError("a PEM block is cut off")
+        raise FormatError("a PEM block is truncated")
     keys = [piece for piece in blocks if piece.label.endswith("PRIVATE KEY")]
     if len(keys) != 1:
         what = (
-            "several private keys" if keys else "no private key but " + ", ".join(piece.label for piece in blocks[:9])
+            "several private keys" if keys else "no private key, only " + ", ".join(piece.label for piece in blocks[:9])
         )
         raise FormatError(f"the file holds {what}")
     key = keys[0]

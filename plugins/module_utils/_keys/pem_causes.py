@@ -21,15 +21,18 @@ _IN_TEXT = (
         "it is encrypted with Ansible Vault, which modules cannot decrypt; run ansible-vault decrypt on it. Protect a "
         "key with a passphrase instead (openssl pkey -aes256), and keep the passphrase in Ansible Vault",
     ),
-    (_DASH + rb"[ -]*BEGIN ", "its hyphens were turned into dashes, as word processors and chats do; take the file"),
+    (
+        _DASH + rb"[ -]*BEGIN ",
+        "its hyphens were replaced with dashes, as by a word processor or chat program; use the original file",
+    ),
     (
         rb"\A\s*(?:\xef\xbb\xbf)?LS0tLS1CRUdJTi",
-        "it is PEM in base64 once more, as Kubernetes has it; give it | b64decode",
+        "it is base64-encoded PEM, as in a Kubernetes secret; decode it with | b64decode",
     ),
     (rb"(?i)\A\s*(?:<!doctype html|<html)", "it is a web page; download the file itself"),
     (
         rb"\A(?:\xfe\xed\xfe\xed|\xce\xce\xce\xce)",
-        "it is a Java keystore; make a PKCS#12 file of it, with keytool -importkeystore -deststoretype PKCS12",
+        "it is a Java keystore; convert it to PKCS#12 with keytool -importkeystore -deststoretype PKCS12",
     ),
     (
         rb"(?s)\ASQLite format 3\0.*nss(?:Private|Public)",
@@ -38,17 +41,17 @@ _IN_TEXT = (
     ),
     (
         rb"\A\([0-9]+:(?:protected-)?private-key\(|(?m:^Key: \((?:protected-)?private-key)|(?s:\A.{8}KBXf)",
-        "it is a file of GnuPG; list its keys with gpgsm --list-secret-keys, and export each with gpgsm -o FILE.p12 "
+        "it is a GnuPG file; list its keys with gpgsm --list-secret-keys, and export each with gpgsm -o FILE.p12 "
         "--export-secret-key-p12 ADDRESS",
     ),
     (rb"\A\s*MII[A-Za-z0-9+/]{3}IBAz", "it is a PKCS#12 file in base64; decode it first, with base64 -d"),
     (
         rb"\A\s*(?:~|\.{0,2}/)[^\n]{0,4000}\s*\Z",
-        "it is a path; give the text, with lookup('ansible.builtin.file', path)",
+        "it is a path; give the file's content, with lookup('ansible.builtin.file', path)",
     ),
     (
         rb"BEGIN [A-Z0-9 ]+-|-BEGIN ?[A-Z]",
-        "its first line is damaged; it is -----BEGIN {label}-----, with five hyphens",
+        "its first line is damaged; it must be -----BEGIN {label}-----, with five hyphens",
     ),
 )
 #: Base64 of a DER structure, and nothing else.
@@ -56,9 +59,9 @@ _BARE = re.compile(rb"\s*M[A-P][A-Za-z0-9+/\s]{40,}={0,2}\s*")
 _LABEL = re.compile(rb"-----BEGIN ([A-Z0-9 .#]{1,60})-----")
 
 _IN_BODY = (
-    (rb"\n[ \t]*>", ": its lines begin with >, as in a mail that was quoted; take the file"),
-    (rb"\xc2\xa0", ": there are non-breaking spaces in it, as web pages have them; take the file"),
-    (rb"[\"']", ": there are quotation marks in it; leave them out"),
+    (rb"\n[ \t]*>", ": its lines begin with >, as in a quoted message; use the original file"),
+    (rb"\xc2\xa0", ": it contains non-breaking spaces, as when copied from a web page; use the original file"),
+    (rb"[\"']", ": it contains quotation marks; remove them"),
     (rb"\.\.\.|\xe2\x80\xa6", ": a part was left out"),
     (rb"\A[ \t]*[A-Z][A-Za-z-]+: ", ": its line breaks are missing; write it in YAML with | and not with >"),
 )
@@ -68,14 +71,14 @@ def explain_none(data: bytes, label: str) -> str:
     """Why there is no block with this label in a text; a sentence about the text."""
     labels = [name.decode("ascii") for name in _LABEL.findall(data)]
     if labels:
-        remedy = "; take them out with openssl pkcs7 -print_certs" if {"PKCS7", "CMS"} & set(labels) else ""
-        return f"there is no {label} in it, but {', '.join(dict.fromkeys(labels[:9]))}{remedy}"
+        remedy = "; extract them with openssl pkcs7 -print_certs" if {"PKCS7", "CMS"} & set(labels) else ""
+        return f"it contains no {label}, only {', '.join(dict.fromkeys(labels[:9]))}{remedy}"
     for pattern, cause in _IN_TEXT:
         if re.search(pattern, data):
             return cause.format(label=label)
     if _BARE.fullmatch(data):
-        return f"its first and last line are missing: -----BEGIN {label}----- and -----END {label}-----"
-    return f"there is no PEM block in it (-----BEGIN {label}-----)"
+        return f"its first and last lines are missing: -----BEGIN {label}----- and -----END {label}-----"
+    return f"it contains no PEM block (-----BEGIN {label}-----)"
 
 
 def explain_body(body: bytes) -> str:

@@ -101,7 +101,7 @@ def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.E
             raise FormatError("the public key in the private key does not hold whole bytes")
         public_key = body[1:]
     if fields:
-        raise FormatError("unknown fields follow in the PKCS#8 private key")
+        raise FormatError("the PKCS#8 private key has unknown trailing fields")
     return attributes, public_key
 
 
@@ -141,7 +141,7 @@ def read_public_half(info: PrivateKeyInfo) -> bytes:
         if info.kind == identity.EC:
             stated = identity.encode_ec_public_key(_read_curve(info), info.public_key)
         if stated not in (public_key, der.read_sequence(public_key)[1].bits()):
-            raise FormatError("the public key in the file is not that of the private key")
+            raise FormatError("the public key in the file does not match the private key")
     return public_key
 
 

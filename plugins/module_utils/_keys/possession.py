@@ -68,14 +68,14 @@ def make_challenge(public_key: bytes, key_id: str) -> tuple[dict, str]:
         PossessionNotProven: when the public key does not have that key ID, or cannot be encrypted to or agreed with.
     """
     if canonical.hash_bytes(public_key) != key_id:
-        raise PossessionNotProven(f"key {key_id}: the public key that the host sent has another key ID")
+        raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     nonce = os.urandom(16).hex()
     try:
         challenge, secret = _challenge(_load(public_key), key_id, nonce)
     except (FormatError, ValueError) as error:
         raise PossessionNotProven(
-            f"key {key_id}: nobody can encrypt to this public key or agree with it; archived are only RSA keys, "
-            f"{list_fitting('key_agreement')}"
+            f"key {key_id}: this public key supports neither encryption nor key agreement; only these can be "
+            f"archived: RSA keys, {list_fitting('key_agreement')}"
         ) from error
     return {"nonce": nonce, **challenge}, _answer(secret, key_id, nonce)
 
@@ -92,7 +92,7 @@ def answer_challenge(private_key: Any, key_id: str, challenge: dict) -> str:
         PossessionNotProven: when the challenge is not one for this key.
     """
     if canonical.hash_bytes(_encode_public_key(private_key.public_key())) != key_id:
-        raise PossessionNotProven(f"key {key_id}: the challenge is for another key than this private key")
+        raise PossessionNotProven(f"key {key_id}: the challenge is for a different key")
     try:
         is_rsa = isinstance(private_key, rsa.RSAPrivateKey)
         canonical.check_fields(challenge, {"nonce": str, "ciphertext" if is_rsa else "ephemeral_key": str}, "challenge")
@@ -101,7 +101,7 @@ def answer_challenge(private_key: Any, key_id: str, challenge: dict) -> str:
         secret = (_decrypt if is_rsa else _agree_with)(private_key, key_id, challenge)
     # One outcome for every wrong challenge; "from None", so that no inner error shows what happened to it.
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm):
-        raise PossessionNotProven(f"key {key_id}: the possession challenge was not made for this key") from None
+        raise PossessionNotProven(f"key {key_id}: the possession challenge was not created for this key") from None
     return _answer(secret, key_id, challenge["nonce"])
 
 
@@ -110,7 +110,7 @@ def check_answer(expected: str, answer: object) -> None:
     text = answer if isinstance(answer, str) and answer.isascii() else ""
     if not hmac.compare_digest(expected, text):
         raise PossessionNotProven(
-            "the host's answer is wrong: it does not hold the private key that it wants to record"
+            "proof of possession failed: the host does not hold the private key that it wants to record"
         )
 
 
@@ -143,7 +143,7 @@ def _decrypt(private_key: Any, key_id: str, challenge: dict) -> bytes:
     ciphertext = canonical.decode(challenge["ciphertext"])
     secret = private_key.decrypt(ciphertext, _make_oaep(key_id, challenge["nonce"]))
     if len(secret) != _SECRET_SIZE:
-        raise FormatError("challenge: the secret has another size")
+        raise FormatError("challenge: the secret has the wrong size")
     return secret
 
 
@@ -168,7 +168,7 @@ def _find_algorithm(public_key: Any) -> Algorithm:
     """
     word = identity.algorithm_of(_encode_public_key(public_key))
     if "key_agreement" not in usages_of(word):
-        raise FormatError("challenge: this type of key does not agree on secrets")
+        raise FormatError("challenge: this key type does not support key agreement")
     return BY_WORD[word]
 
 

@@ -39,11 +39,11 @@ def parse(text: str) -> KeyReference:
 
     named = uri.parse(text)
     if named.module_path is None:
-        raise KeyReferenceError("key: name the PKCS#11 library: pkcs11:...?module-path=/path/of/library.so")
+        raise KeyReferenceError("key: specify the PKCS#11 library: pkcs11:...?module-path=/path/of/library.so")
     if named.token is None and named.serial is None:
-        raise KeyReferenceError("key: name the token by token= (its label) or serial= in the PKCS#11 URI")
+        raise KeyReferenceError("key: specify the token with token= (its label) or serial= in the PKCS#11 URI")
     if named.label is None and named.object_id is None:
-        raise KeyReferenceError("key: name the key by object= (its label) in the PKCS#11 URI, or by id=")
+        raise KeyReferenceError("key: specify the key with object= (its label) or id= in the PKCS#11 URI")
     return KeyReference(text=text, path="", uri=named)
 
 
@@ -58,15 +58,15 @@ def parse_path(text: str) -> KeyReference:
     stored = _STORED.fullmatch(text)
     if stored and stored[2]:
         raise KeyReferenceError(
-            f"key: {_show(text)} names a key in a PKCS#12 file, which key_archive, private_key_info and data_recovery "
-            "take; for all else take the key out, with openssl pkcs12 -nocerts"
+            f"key: {_show(text)} refers to a key in a PKCS#12 file, which only key_archive, private_key_info and "
+            "data_recovery accept; for other modules, extract the key with openssl pkcs12 -nocerts"
         )
     if "\0" in text or "\n" in text:
-        raise KeyReferenceError("key: a path has no line breaks or zero bytes")
+        raise KeyReferenceError("key: a path must not contain line breaks or NUL bytes")
     if not os.path.isabs(text):
         raise KeyReferenceError(f"key: {_show(text)} is not an absolute path; begin it with /")
     if text.endswith(("/", "/.", "/..")):
-        raise KeyReferenceError(f"key: {_show(text)} names a folder; name a file in it")
+        raise KeyReferenceError(f"key: {_show(text)} refers to a directory; give the path of a file")
     # ".." is refused and not resolved: after a symbolic link it means something else than the text says.
     if ".." in text.split("/"):
         raise KeyReferenceError(f"key: {_show(text)} contains '..'; write the path without it")

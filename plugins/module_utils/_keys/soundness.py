@@ -43,7 +43,7 @@ def check(loaded: Any, info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
     if identity.make_canonical(own_half) != public_key:
-        raise FormatError("the key's public half belongs to another key")
+        raise FormatError("the public key does not match the private key")
     compare_halves(info, public_key)
     if isinstance(loaded, rsa.RSAPrivateKey):
         _check_rsa(loaded)
@@ -64,7 +64,7 @@ def compare_halves(info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
     else:
         return
     if not fits:
-        raise FormatError("the key's public half belongs to another key")
+        raise FormatError("the public key does not match the private key")
 
 
 def _check_rsa(key: Any) -> None:
@@ -72,10 +72,10 @@ def _check_rsa(key: Any) -> None:
     n, e, d, p, q = numbers.public_numbers.n, numbers.public_numbers.e, numbers.d, numbers.p, numbers.q
     fits = p * q == n and d * e % (p - 1) == d * e % (q - 1) == 1 and numbers.iqmp * q % p == 1
     if not fits or (numbers.dmp1, numbers.dmq1) != (d % (p - 1), d % (q - 1)):
-        raise FormatError("the numbers of the RSA key do not belong together")
+        raise FormatError("the RSA key's parameters are inconsistent")
     # Encryption and not a signature: an encryption key never signs, not even a probe. Keys below 700 bits have no room
     # for it and are refused.
     scheme = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
     probe = os.urandom(16)
     if key.decrypt(key.public_key().encrypt(probe, scheme), scheme) != probe:
-        raise FormatError("the RSA key does not decrypt what is encrypted to it")
+        raise FormatError("the RSA key failed an encryption and decryption test")

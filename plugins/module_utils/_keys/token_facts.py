@@ -71,8 +71,8 @@ def facts_of(key: TokenObject) -> KeyFacts:
     objects.require_fitting(key)
     if key.public_key is None:
         raise KeyUnreadable(
-            f"the token does not show the public half of the key {key.label!r}: it has no public key object with the "
-            "same ID, or the key is of a type that is not known here"
+            f"the token does not expose the public key of {key.label!r}: there is no public key object with the same "
+            "ID, or the key type is unsupported"
         )
     public_key = identity.make_canonical(key.public_key)
     return KeyFacts(

@@ -50,13 +50,13 @@ def prove(private: TokenObject) -> None:
         if any(private.attributes.get(name) for name in _SIGNING):
             proof = signing_proof.prove(key, key_id)
             if proof is None:
-                raise TokenError(f"the key {private.label!r} is of a type that signs no statements")
+                raise TokenError(f"the key {private.label!r} is of a type that cannot sign statements")
             signing_proof.verify(proof, public_key, key_id)
         else:
             challenge, expected = possession.make_challenge(public_key, key_id)
             possession.check_answer(expected, possession.answer_challenge(key, key_id, challenge))
     except (PossessionNotProven, FormatError):
-        objects.require_fitting(replace(private, problem="the private key does not work as that key"))
+        objects.require_fitting(replace(private, problem="the private key does not match its public key"))
 
 
 def require_own(private: TokenObject) -> None:
@@ -78,7 +78,9 @@ def require_own(private: TokenObject) -> None:
     except TokenError:
         if len(private.object_id) == _OWN_ID:
             objects.require_fitting(
-                replace(private, problem="its ID is not the begin of its key ID, and nothing else shows it")
+                replace(
+                    private, problem="its ID is not a prefix of its key ID, and nothing else proves that the keys match"
+                )
             )
 
 
@@ -96,11 +98,11 @@ def require_whole(leftover: TokenObject, present: Iterable[TokenObject]) -> None
         return
     content = _read_content(leftover)
     if not content:
-        raise KeyUnreadable("it leads to nothing")
+        raise KeyUnreadable("it refers to no object")
     if leftover.kind == "private_key":
         prove(leftover)
     elif any(other.kind == leftover.kind and _read_content(other) == content for other in present):
-        raise KeyUnreadable("another entry leads to the same object")
+        raise KeyUnreadable("another entry refers to the same object")
 
 
 def _read_content(item: TokenObject) -> bytes | None:
@@ -121,7 +123,7 @@ def judge_as_seen(private: TokenObject) -> TokenObject:
         require_own(private)
         return private
     except HalvesDiffer:
-        return replace(private, problem="the private key does not work as that key")
+        return replace(private, problem="the private key does not match its public key")
 
 
 def _is_named(private: TokenObject) -> bool:

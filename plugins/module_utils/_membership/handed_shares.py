@@ -76,8 +76,8 @@ def _check_free(revision: Record, group: RecordedGroup, leaving: RecordedAgent, 
         ids = (agent.agent_id, key_id_of_certificate(agent.signing_certificate))
         if agent is not leaving and (agent.name == successor.name or set(ids) & {successor.agent_id, signer}):
             raise RecordMismatch(
-                f"record {revision.key_id[:16]}.../{revision.number}: {successor.name!r} is an agent of the group "
-                f"{group.name!r} already, and nobody gets two shares of one key: name another successor"
+                f"record {revision.key_id[:16]}.../{revision.number}: {successor.name!r} is already an agent of the "
+                f"group {group.name!r}, and no agent may hold two shares of one key: choose another successor"
             )
 
 

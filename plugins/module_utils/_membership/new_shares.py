@@ -77,7 +77,7 @@ def propose_group(before: RecordedGroup, new: NewGroup, share_digests: tuple[str
     """
     if len(share_digests) != len(new.agents):
         raise ShareMismatch(
-            f"group {new.name!r} has {len(new.agents)} agents, and there are {len(share_digests)} shares"
+            f"group {new.name!r} has {len(new.agents)} agents, but there are {len(share_digests)} shares"
         )
     agents = tuple(
         RecordedAgent(
@@ -110,17 +110,19 @@ def prove(revision: Record, before: RecordedGroup, after: RecordedGroup, shares:
     if len(new) < after.threshold:
         raise QuorumNotReached(
             f"{len(new)} of {after.threshold} new agents have released their new shares of key "
-            f"{revision.key_id[:16]}...: the others take over first"
+            f"{revision.key_id[:16]}...: the others must take over first"
         )
     if len(old) < before.threshold - 1:
-        raise QuorumNotReached(f"the recipient has handed on too few old shares of key {revision.key_id[:16]}...")
+        raise QuorumNotReached(f"the recipient has forwarded too few old shares of key {revision.key_id[:16]}...")
     # 1.
-    _require_fit(after, new, "the new shares do not fit each other: the recipient has made false ones")
+    _require_fit(after, new, "the new shares are inconsistent: the recipient created invalid shares")
     # 2.
     secret = shares_combine.combine(after.threshold, list(new.values()))
     old = dict(list(old.items())[: before.threshold - 1])
     old[0] = (secret.hex(),) if before.threshold == 1 else tuple(f"0-{half.hex()}" for half in _halve(secret))
-    _require_fit(before, old, "the new shares are of another secret than the old ones: they would open nothing", 1)
+    _require_fit(
+        before, old, "the new shares belong to a different secret than the old ones and could not recover the key", 1
+    )
 
 
 def _halve(secret: bytes) -> tuple[bytes, bytes]:

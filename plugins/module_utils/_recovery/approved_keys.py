@@ -121,7 +121,7 @@ def open_with_quorum(case: Case) -> Opened:
     missing: list[str] = []
     for record in sorted(case.records, key=lambda item: -item.number):
         if record.key_owner != case.request.key_owner:
-            problems.append(ShareMismatch(f"record {record.number} names another key owner than the request"))
+            problems.append(ShareMismatch(f"record {record.number} names a different key owner than the request"))
             continue
         for group in record.groups:
             tally = _count_approvals(case, record, group, problems)
@@ -186,14 +186,16 @@ def _take_inner(released: approvals.ReleasedShare, inner: dict[str, bytes]) -> a
     parts = [inner.get(digest, b"") for digest in (released.message_digest, released.wrapped_key_digest)]
     for digest, part in zip((released.message_digest, released.wrapped_key_digest), parts):
         if digest and canonical.hash_bytes(part) != digest:
-            raise OpenError("its post-quantum layer was not taken off: run again on a controller with cryptography 48")
+            raise OpenError(
+                "its post-quantum layer was not decrypted: run again on a controller with cryptography 48 or later"
+            )
     return replace(released, message=parts[0], wrapped_key=parts[1])
 
 
 def _check_target(case: Case, approval: approvals.Approval, released: approvals.ReleasedShare) -> None:
     """Raise unless this agent has released the key from a token for where it is to go."""
     if not case.request.into_token(case.key_id) and not approval.allow_file:
-        raise FileNotAllowed("the key is from a token, and the agent does not allow that it goes into a file")
+        raise FileNotAllowed("the key is from a token, and the agent has not allowed recovery to a file")
     if not released.wrapped_key:
         raise ApprovalMismatch("the agent has released no session key for a key from a token")
 
@@ -203,7 +205,7 @@ def _open(
 ) -> Opened:
     message = case.sealed_keys.get(record.sealed_key)
     if message is None:
-        raise WrongKeyRecovered(f"the vault does not have the sealed key that record {record.number} names")
+        raise WrongKeyRecovered(f"the sealed key that record {record.number} refers to is missing from the vault")
     used = shares[: group.threshold]
     content = open_key.combine_and_open(message, record.sealed_key, [share for _agent, share, _key in used])
     session_keys = tuple((agent.name, wrapped_key) for agent, _share, wrapped_key in used)
@@ -219,7 +221,7 @@ def _open(
     key_file.check_fully(key)
     if key.facts.key_id != case.key_id:
         raise WrongKeyRecovered(
-            f"record {record.number} opens to the key {key.facts.key_id}, not to {case.key_id}: it is false"
+            f"record {record.number} is invalid: it decrypts to the key {key.facts.key_id}, not to {case.key_id}"
         )
     return Opened(key, record, group.name, *agents_and_problems, agent_ids=agent_ids)
 
@@ -251,4 +253,4 @@ def _explain_missing(record: Record, group: RecordedGroup, shares: list[_Voice])
 def _choose_failure(case: Case, problems: list[KeyopsError], missing: list[str]) -> KeyopsError:
     reasons = "; ".join([*missing, *(str(error) for error in problems)]) or "the vault has no record of it"
     kind = type(problems[-1]) if problems else QuorumNotReached
-    return kind(f"key {case.key_id[:16]}... cannot be opened: {reasons}")
+    return kind(f"key {case.key_id[:16]}... cannot be recovered: {reasons}")

@@ -55,7 +55,7 @@ def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
     if b"PRIVATE KEY-----" in content or any(
         (certificate.key_id, certificate.kind) != (key_id, certificate_parts.CERTIFICATE) for certificate in facts
     ):
-        raise FormatError(f"{path}: holds something else than certificates of the key {key_id[:16]}...")
+        raise FormatError(f"{path}: it contains something other than certificates of the key {key_id[:16]}...")
     return tuple(certificate.der for certificate in facts)
 
 

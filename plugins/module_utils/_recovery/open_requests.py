@@ -73,8 +73,8 @@ def load(state_dir: str, request_id: str) -> OpenRequest:
     opened = find(state_dir, request_id)
     if opened is None:
         raise StateError(
-            f"this host has no open request {request_id}: recover on the host, and with the state_dir, where it was "
-            "made, or make a new request"
+            f"this host has no pending recovery request {request_id}: recover on the host where it was created, with "
+            "the same state_dir, or create a new request"
         )
     return opened
 
@@ -102,7 +102,7 @@ def find(state_dir: str, request_id: str) -> OpenRequest | None:
             canonical.decode(value.get("post_quantum_key", "")),
         )
     except FormatError as error:
-        raise StateError(f"{path} is damaged ({error}): make a new request") from error
+        raise StateError(f"{path} is damaged ({error}): create a new request") from error
 
 
 def _read(content: bytes) -> dict:

@@ -79,7 +79,7 @@ def require_other_requester(request: RecoveryRequest, keys: AgentKeys) -> None:
     """Raise RequesterApproves when the requester's key is one of the agent's: nobody approves their own request."""
     if key_id_of_certificate(request.requester_certificate) in (keys.agent_id, keys.signer_id):
         raise RequesterApproves(
-            f"agent {keys.name!r} made this request with its own key and cannot approve it: another agent must"
+            f"agent {keys.name!r} signed this request with their own key and cannot approve it: another agent must"
         )
 
 
@@ -89,7 +89,7 @@ def require_same_facts(request: RecoveryRequest, record: Record) -> None:
         raise RecordMismatch(f"the request does not ask for the key {record.key_id}")
     if record.key_owner != request.key_owner:
         raise RecordMismatch(
-            f"key {record.key_id[:16]}... is archived for {record.key_owner!r}, and the request says "
+            f"key {record.key_id[:16]}... is archived for {record.key_owner!r}, but the request names "
             f"{request.key_owner!r}"
         )
 
@@ -161,8 +161,9 @@ def open_share(
     message = messages.get(agent.share)
     if message is None:
         raise AgentUnknown(
-            f"the share of agent {agent.name!r}, which the record names, is missing. A request file has the shares of "
-            "one agent: take the file with your name. A vault that lacks it has lost a part: tell its administrator"
+            f"the share of agent {agent.name!r}, which the record lists, is missing. A request file contains the "
+            "shares of one agent: use the file with your name. If the share is missing from the vault, tell the "
+            "vault's administrator"
         )
     if canonical.hash_bytes(message) != agent.share:
         message = remove_layer(message, agent.share, keys)
@@ -180,8 +181,9 @@ def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
         return message  # somebody put it there; it opens no share, and says why
     if keys.load_post_quantum_key is None:
         raise OptionError(
-            f"post_quantum_key: is missing; the shares of agent {keys.name!r} have a post-quantum layer, which only "
-            "this key takes off. Name its file; if it is lost, have the agent replaced (docs/reference/agents.md)"
+            f"post_quantum_key: is missing; the shares of agent {keys.name!r} have a post-quantum layer that only "
+            "this key can decrypt. Give its path; if the key is lost, have the agent replaced "
+            "(docs/reference/agents.md)"
         )
     return post_quantum_layer_open.remove_layer(message, keys.load_post_quantum_key(), digest)
 
@@ -198,8 +200,9 @@ def _wrap_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -
 
     if not request.into_token(share.key_id) and not keys.allow_file:
         raise FileNotAllowed(
-            f"key {share.key_id[:16]}... is from a token, where nobody could read it, and the request wants it in a "
-            "file: give allow_file: true only if your policy allows that, or have a request made for a token"
+            f"key {share.key_id[:16]}... is from a token, where it was unreadable, but the request recovers it to a "
+            "file: set allow_file: true only if your policy allows that, or ask for a request that recovers it to a "
+            "token"
         )
     session_key = wrapped_key_open.open_proven(share, keys.wrapping_key)
     if request.into_token(share.key_id):

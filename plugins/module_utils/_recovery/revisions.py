@@ -74,7 +74,7 @@ def _read_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
     canonical = identity.make_canonical(public_key)  # also of an RSASSA-PSS key, which then says its size
     bits = re.fullmatch("rsa-([0-9]+)", identity.algorithm_of(canonical))
     if bits and int(bits[1]) < _MINIMUM_RSA_BITS:
-        raise FormatError(f"record: an agent's RSA key has {bits[1]} bits; {_MINIMUM_RSA_BITS} are the least")
+        raise FormatError(f"record: an agent's RSA key has {bits[1]} bits; the minimum is {_MINIMUM_RSA_BITS}")
     return identity.key_id(canonical)
 
 
@@ -125,5 +125,6 @@ def check_share(share: Share, record: Record, group: RecordedGroup, agent: Recor
         )
     if hash_values(share.values) != agent.share_digest:
         raise ShareMismatch(
-            f"the share of agent {agent.name!r} in group {group.name!r} is bad: it does not have its published digest"
+            f"the share of agent {agent.name!r} in group {group.name!r} is invalid: it does not match its published "
+            "digest"
         )

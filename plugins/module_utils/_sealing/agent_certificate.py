@@ -57,7 +57,7 @@ def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None,
         if loads_key:
             public_keys.load_of_certificate(encoded)
     except (ValueError, TypeError, FormatError, x509.InvalidVersion) as error:
-        raise OptionError(f"{option}: is no readable certificate; export it as PEM, with a named curve") from error
+        raise OptionError(f"{option}: is not a readable certificate; export it as PEM, with a named curve") from error
     if now and now < read_moment(certificate, "not_valid_before"):
         raise OptionError(f"{option}: is not valid yet; check this machine's clock, or wait")
     if now and now > read_moment(certificate, "not_valid_after"):
@@ -78,7 +78,7 @@ def read_certificates(texts: Iterable[pem.Text], option: str) -> list[bytes]:
                 certificate = x509.load_der_x509_certificate(content)
                 certificates.append(certificate.public_bytes(serialization.Encoding.DER))
         except (FormatError, ValueError, TypeError, x509.InvalidVersion) as error:
-            raise OptionError(f"{option}[{number}]: holds no certificate that can be read; {error}") from error
+            raise OptionError(f"{option}[{number}]: contains no readable certificate; {error}") from error
     return certificates
 
 
@@ -121,7 +121,7 @@ def check_wraps(certificate: bytes, option: str) -> None:
     """Raise OptionError unless tokens can wrap keys to the DER certificate: RSA, and its key usage allows it."""
     check_encrypts(certificate, option)
     if not cms_parts.read_certificate_recipient(certificate).is_rsa:
-        raise OptionError(f"{option}: its key must be RSA, because that is what tokens can wrap to")
+        raise OptionError(f"{option}: its key must be RSA, because tokens wrap only to RSA keys")
 
 
 def check_signs(certificate: bytes, option: str) -> None:
@@ -152,7 +152,7 @@ def _read_key_usage(certificate: bytes, option: str) -> Any:
     except x509.ExtensionNotFound:
         return None
     except (ValueError, x509.DuplicateExtension) as error:
-        raise OptionError(f"{option}: its extensions cannot be read; let its issuer make a correct one") from error
+        raise OptionError(f"{option}: its extensions cannot be read; ask its issuer for a valid certificate") from error
 
 
 def read_moment(certificate: Any, name: str) -> datetime.datetime:

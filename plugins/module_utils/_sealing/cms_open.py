@@ -64,7 +64,7 @@ def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes =
     recipients = [_read_kek_parts(info) for info in envelope.recipients]
     wrapped = dict(recipients).get(kek_id)
     if len(dict(recipients)) != len(recipients) or wrapped is None:
-        raise OpenError(f"the sealed key has no single recipient with the KEK identifier {kek_id}")
+        raise OpenError(f"the sealed key must have exactly one recipient with the KEK identifier {kek_id}")
     return decrypt(envelope, unwrap_key(kek, wrapped))
 
 
@@ -82,7 +82,7 @@ def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
     to = _read_recipient(recipient, private_key)
     envelope = take_apart(message)
     if len(envelope.recipients) != 1:
-        raise OpenError("a sealed share has exactly one recipient")
+        raise OpenError("a sealed share must have exactly one recipient")
     open_recipient = _open_transport if to.is_rsa else _open_agreement
     return decrypt(envelope, open_recipient(envelope.recipients[0], private_key, to))
 
@@ -125,9 +125,7 @@ def _read_kek_parts(info: bytes) -> tuple[str, bytes]:
 
 
 def explain_other_form() -> OpenError:
-    return OpenError(
-        "the sealed message does not have the one accepted form: AES-256-GCM, 16-byte tag, no attributes, DER"
-    )
+    return OpenError("the sealed message is not in the required form: AES-256-GCM, 16-byte tag, no attributes, DER")
 
 
 def _read_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
@@ -205,4 +203,4 @@ def decrypt(envelope: Envelope, key: bytes) -> bytes:
     try:
         return AESGCM(key).decrypt(envelope.nonce, envelope.ciphertext + envelope.tag, None)
     except InvalidTag as error:
-        raise OpenError("the sealed message does not open with this key, or was altered") from error
+        raise OpenError("the sealed message cannot be decrypted with this key, or was altered") from error

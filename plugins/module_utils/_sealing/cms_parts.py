@@ -50,7 +50,7 @@ def read_fields(element: der.Element, *tags: int) -> list[der.Element]:
     """
     children = element.children()
     if [child.tag for child in children] != list(tags):
-        raise FormatError("DER: other elements than expected")
+        raise FormatError("DER: unexpected elements")
     return children
 
 

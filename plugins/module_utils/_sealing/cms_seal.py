@@ -39,7 +39,7 @@ def seal_with_keks(content: bytes, keks: list[tuple[str, bytes]], content_type: 
     if not keks or len(set(names)) != len(names):
         raise FormatError("a sealed key needs one or more key-encryption keys with different identifiers")
     if any(len(name) != cms_parts.KEK_ID_SIZE for name in names) or any(len(k) != cms_parts.KEY_SIZE for _n, k in keks):
-        raise FormatError("a KEK has 32 bytes, and its identifier 16")
+        raise FormatError("a KEK must have 32 bytes, and its identifier 16")
     key = os.urandom(cms_parts.KEY_SIZE)
     pairs = zip(names, (kek for _kek_id, kek in keks))
     recipients = [cms_parts.encode_kek_recipient(name, aes_key_wrap(kek, key)) for name, kek in pairs]

@@ -49,15 +49,13 @@ def parse_groups(
         RecoveryGroupError: naming the group, the agent and the remedy.
     """
     if not options:
-        raise RecoveryGroupError("recovery_groups: name at least one group, or nobody could open the key again")
+        raise RecoveryGroupError("recovery_groups: at least one group is required to recover the key")
     if minimum_threshold < 1:
         raise RecoveryGroupError("minimum_threshold: must be 1 or more")
     groups = tuple(_read_group(option, minimum_threshold, now) for option in options)
     twice = _find_first_twice([group.name for group in groups])
     if twice is not None:
-        raise RecoveryGroupError(
-            f"recovery_groups: the name {twice!r} is used twice; give every group a name of its own"
-        )
+        raise RecoveryGroupError(f"recovery_groups: the name {twice!r} is used twice; give every group a unique name")
     return groups
 
 
@@ -100,25 +98,25 @@ def require_quorum(options: list[dict]) -> None:
     """Raise RecoveryGroupError if so many agents are lost that no group could recover a new key."""
     if all(len(option["agents"]) - len(read_lost(option)) < option["threshold"] for option in options):
         raise RecoveryGroupError(
-            "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these keys; "
-            "enrol new agents, put them in place of the lost ones, and run again"
+            "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these "
+            "keys; enrol new agents to replace the lost ones, and run again"
         )
 
 
 def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: int) -> None:
     if not 1 <= count <= share_text.MAXIMUM_AGENTS:
-        raise RecoveryGroupError(f"{where}: has {count} agents; name 1 to {share_text.MAXIMUM_AGENTS}")
+        raise RecoveryGroupError(f"{where}: has {count} agents; it must have 1 to {share_text.MAXIMUM_AGENTS}")
     if threshold < 1:
         raise RecoveryGroupError(f"{where}: threshold is {threshold}; it must be 1 or more")
     if threshold > count:
         raise RecoveryGroupError(
-            f"{where}: threshold is {threshold} of only {count} agents, so nobody could ever open a key; "
-            "lower the threshold or name more agents"
+            f"{where}: threshold is {threshold} with only {count} agents, so no key could be recovered; lower the "
+            "threshold or add agents"
         )
     if threshold < minimum_threshold:
         raise RecoveryGroupError(
-            f"{where}: threshold is {threshold}, and the minimum is {minimum_threshold}; raise the threshold, or, if "
-            f"so few agents are really meant to open keys, set minimum_threshold: {threshold}"
+            f"{where}: threshold is {threshold}, but the minimum is {minimum_threshold}; raise the threshold or, if "
+            f"so few agents should be able to recover keys, set minimum_threshold: {threshold}"
         )
 
 
@@ -161,29 +159,29 @@ def require_wrapping(groups: tuple[RecoveryGroup, ...]) -> None:
         without = [agent.name for agent in group.agents if not agent.wrapping_certificate]
         if without:
             raise RecoveryGroupError(
-                f"recovery_groups: group {group.name!r}: keys on tokens are archived to agents with a "
-                f"wrapping_certificate (RSA), which {', '.join(map(repr, without))} lacks; make one with the role agent"
+                f"recovery_groups: group {group.name!r}: archiving a key from a token requires a wrapping_certificate "
+                f"(RSA), which is missing for {', '.join(map(repr, without))}; create one with the role agent"
             )
 
 
 def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
     name = _find_first_twice([agent.name for agent in agents])
     if name is not None:
-        raise RecoveryGroupError(f"{where}: two agents are called {name!r}; give every agent a name of its own")
+        raise RecoveryGroupError(f"{where}: two agents are called {name!r}; give every agent a unique name")
     for what, ids in (("encryption", "agent_id"), ("signing", "signer_id")):
         twice = _find_first_twice([getattr(agent, ids) for agent in agents])
         if twice is not None:
             names = " and ".join(repr(agent.name) for agent in agents if getattr(agent, ids) == twice)
             raise RecoveryGroupError(
-                f"{where}: the agents {names} have the same {what} key, so one person could count twice; "
-                f"every agent needs an own {what} key"
+                f"{where}: the agents {names} have the same {what} key, so one person could count twice; every agent "
+                f"needs their own {what} key"
             )
     signers = {agent.signer_id: agent.name for agent in agents}
     for agent in agents:
         if agent.agent_id in signers:
             raise RecoveryGroupError(
                 f"{where}, agent {agent.name!r}: the encryption key is also the signing key of agent "
-                f"{signers[agent.agent_id]!r}; use two keys, one for each job"
+                f"{signers[agent.agent_id]!r}; use a separate key for each purpose"
             )
     _check_wrapping(where, agents)
 
@@ -196,8 +194,8 @@ def _check_wrapping(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
             key_id = key_id_of_certificate(agent.wrapping_certificate)
             if key_id in taken:
                 raise RecoveryGroupError(
-                    f"{where}, agent {agent.name!r}: the wrapping key is also another key of an agent; a wrapping key "
-                    "is for nothing else, and every agent needs an own one"
+                    f"{where}, agent {agent.name!r}: the wrapping key is also used as another agent key; every agent "
+                    "needs a dedicated wrapping key"
                 )
             taken.add(key_id)
 

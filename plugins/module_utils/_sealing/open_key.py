@@ -54,14 +54,14 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
     """
     # 1.
     if canonical.hash_bytes(message) != sealed_key:
-        raise DigestMismatch(f"the sealed key does not have the digest {sealed_key} that names it")
+        raise DigestMismatch(f"the sealed key does not match its digest {sealed_key}")
     for share in shares:
         _check(share, shares[0], sealed_key)
     # 4. One agent counts once, however many approvals it wrote; and one place, whoever shows its values.
     by_agent = {share.agent_id: share.values for share in shares}
     needed = shares[0].threshold if shares else 1
     if len(by_agent) < needed:
-        raise QuorumNotReached(f"shares of {needed} different agents are needed, there are {len(by_agent)}")
+        raise QuorumNotReached(f"shares of {needed} different agents are needed, but there are {len(by_agent)}")
     kek = shares_combine.combine(needed, list(by_agent.values()))
     # 5.
     content_type = cms_parts.TOKEN_KEY if shares[0].wrapped else cms_parts.DATA
@@ -70,7 +70,7 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
 
 def _check(share: Share, first: Share, sealed_key: str) -> None:
     if share.sealed_key != sealed_key:
-        raise ShareMismatch(f"the share of agent {share.agent_id} was made for another sealed key: {share.sealed_key}")
+        raise ShareMismatch(f"the share of agent {share.agent_id} belongs to another sealed key: {share.sealed_key}")
     # 2.
     differing = [name for name in _COMMON if getattr(share, name) != getattr(first, name)]
     if differing:
@@ -80,4 +80,4 @@ def _check(share: Share, first: Share, sealed_key: str) -> None:
     # 3. For m = 1 there are no places: all values are the KEK, and all digests are equal.
     place = 0 if share.threshold == 1 else int(share.values[0].split("-")[0]) - 1
     if not hmac.compare_digest(share_text.hash_values(share.values), share.share_digests[place]):
-        raise ShareMismatch(f"the share of agent {share.agent_id} is bad: it does not have its published digest")
+        raise ShareMismatch(f"the share of agent {share.agent_id} is invalid: it does not match its published digest")

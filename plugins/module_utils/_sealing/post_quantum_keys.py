@@ -96,11 +96,11 @@ def read_file(content: bytes, passphrase: str | None) -> Any:
     """
     info = key_file.read_parts(content, passphrase)
     if info.kind not in [kem.oid for kem in KEMS]:
-        raise KeyUnreadable("it is no ML-KEM-768 or ML-KEM-1024 key")
+        raise KeyUnreadable("it is not an ML-KEM-768 or ML-KEM-1024 key")
     if info.key[:2] != bytes((_SEED, _SEED_SIZE)) or len(info.key) != _SEED_SIZE + 2:
         raise KeyUnreadable(
-            "the ML-KEM key is not in the form of its seed alone. Convert it with OpenSSL 3.5 or later: openssl pkey "
-            "-in OLD -out NEW -aes256 -provparam ml-kem.output_formats=seed-only. If it has no seed, make a new key"
+            "the ML-KEM key is not in seed-only form. Convert it with OpenSSL 3.5 or later: openssl pkey -in OLD "
+            "-out NEW -aes256 -provparam ml-kem.output_formats=seed-only. If it has no seed, generate a new key"
         )
     return load(pkcs8.compose(info))
 
@@ -116,7 +116,7 @@ def load(private_key_info: bytes) -> Any:
     try:
         return serialization.load_der_private_key(private_key_info, None)
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise FormatError("it is no ML-KEM key in the form of a seed") from error
+        raise FormatError("it is not an ML-KEM key in seed-only form") from error
 
 
 def dump(private_key: Any) -> bytes:
@@ -145,4 +145,4 @@ def load_public_key(public_key: bytes) -> Any:
     try:
         return serialization.load_der_public_key(public_key)
     except (ValueError, UnsupportedAlgorithm) as error:
-        raise FormatError("the ML-KEM public key is not sound") from error
+        raise FormatError("the ML-KEM public key is invalid") from error

@@ -42,9 +42,9 @@ def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:
     try:
         message = cms_open.decrypt(envelope, cms_open.unwrap_key(derive_wrapping_key(hash_name, secret), wrapped))
     except OpenError as error:
-        raise OpenError("the post-quantum layer is for another ML-KEM key than this one, or was altered") from error
+        raise OpenError("the post-quantum layer is for a different ML-KEM key, or was altered") from error
     if canonical.hash_bytes(message) != digest:
-        raise OpenError("the post-quantum layer holds another message than the one that its name promises")
+        raise OpenError("the message in the post-quantum layer does not match the digest that identifies it")
     return message
 
 
@@ -73,4 +73,4 @@ def _read_recipient_info(info: bytes) -> tuple[str, bytes, bytes]:
         for derivation, hash_name in kem.derivations:
             if info == encode_recipient(kem, derivation, identifier, ciphertext, wrapped):
                 return hash_name, ciphertext, wrapped
-    raise OpenError("the message has no post-quantum layer of the one accepted form (docs/formats.md)")
+    raise OpenError("the message has no post-quantum layer in the required form (docs/formats.md)")

@@ -119,7 +119,7 @@ def _check_usage(who: str, kind: str, bound: str | None, usage: str) -> None:
 
 def _check_options(key_owner: str, groups: tuple[RecoveryGroup, ...]) -> None:
     if not groups:
-        raise OptionError("recovery_groups: name at least one group, or nobody could open the key again")
+        raise OptionError("recovery_groups: at least one group is required to recover the key")
     try:
         names.check_name(key_owner, "key_owner")
     except FormatError as error:

@@ -76,7 +76,7 @@ def parse(data: bytes) -> Share:
         wrapped=wrapped,
     )
     if dump(share) != data:
-        raise FormatError("share text: not written in the one accepted form")
+        raise FormatError("share text: not in canonical form")
     return share
 
 
@@ -136,7 +136,7 @@ def _check(share: Share) -> None:
         raise FormatError(f"share text: threshold and agents must be m <= n <= {MAXIMUM_AGENTS}")
     digests = (share.key_id, share.agent_id, share.sealed_key, *share.share_digests)
     if not all(_DIGEST.fullmatch(text) for text in digests) or not _KEK_ID.fullmatch(share.kek_id):
-        raise FormatError("share text: an ID or digest is not lower-case hex of its length")
+        raise FormatError("share text: an ID or digest is not lower-case hex of the right length")
     if len(share.share_digests) != share.agents:
         raise FormatError("share text: there must be one share-digest for every agent")
     _check_values(share)
@@ -150,4 +150,4 @@ def _check_values(share: Share) -> None:
         places = {int(match.group(1)) for match in matches if match}
         fits = len(matches) == 2 and all(matches) and len(places) == 1 and max(places) <= share.agents
     if not fits:
-        raise FormatError("share text: the value lines do not have their form")
+        raise FormatError("share text: the value lines are malformed")

@@ -36,7 +36,7 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
     points = [tuple(_read_point(line) for line in lines) for lines in values]
     different = {lines[0][0]: lines for lines in points if len(lines) == 2 and lines[0][0] == lines[1][0]}
     if len(different) < max(threshold, 1):
-        raise QuorumNotReached(f"{threshold} shares of different agents are needed, there are {len(different)}")
+        raise QuorumNotReached(f"{threshold} shares of different agents are needed, but there are {len(different)}")
     if Shamir is None:
         raise MissingLibrary(["Cryptodome"])
     chosen = [different[place] for place in sorted(different)][:threshold]
@@ -65,7 +65,7 @@ def work_out(threshold: int, values: list[tuple[str, ...]], place: int) -> tuple
 def _read_point(line: str) -> tuple[int, bytes]:
     place, _dash, value = line.partition("-")
     if not place.isascii() or not place.isdigit():
-        raise FormatError("a share's value line does not have its form")
+        raise FormatError("a share's value line is malformed")
     return int(place), _unhex(value, 16)
 
 
@@ -76,5 +76,5 @@ def _unhex(text: str, size: int) -> bytes:
         # bytes.fromhex names a position only, but the chained error is left out all the same: this is secret text.
         raise FormatError("a share's value is not hex") from None
     if len(data) != size:
-        raise FormatError("a share's value has another size")
+        raise FormatError("a share's value has the wrong size")
     return data

@@ -111,8 +111,8 @@ LINES = len(_LINES)
 
 def _check(wrapped: WrappedKey) -> None:
     if wrapped.wrapping not in WRAPPINGS or wrapped.oaep_hash not in HASHES:
-        raise FormatError("share text: the key was wrapped in a way that is not known here")
+        raise FormatError("share text: the key wrap mechanism is unsupported")
     if not _DIGEST.fullmatch(wrapped.wrapping_key) or not _MAC.fullmatch(wrapped.mac):
-        raise FormatError("share text: wrapping key or MAC is not lower-case hex of its length")
+        raise FormatError("share text: wrapping key or MAC is not lower-case hex of the right length")
     if not 256 <= len(wrapped.ciphertext) <= 2048:
-        raise FormatError("share text: the wrapped key has a size that no RSA key gives")
+        raise FormatError("share text: the size of the wrapped key is invalid for RSA")

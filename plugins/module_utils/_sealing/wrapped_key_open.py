@@ -78,7 +78,9 @@ def open_proven(share: Share, wrapping_key: Any) -> bytes:
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
     if canonical.hash_bytes(spki) != wrapped.wrapping_key:  # 1
-        raise AgentUnknown(f"the share wants the wrapping key {wrapped.wrapping_key}, and wrapping_key is another one")
+        raise AgentUnknown(
+            f"the share requires the wrapping key {wrapped.wrapping_key}, but wrapping_key is a different key"
+        )
     try:
         key = wrapping_key.decrypt(wrapped.ciphertext, make_oaep(wrapped.oaep_hash))
     except ValueError:
@@ -91,8 +93,8 @@ def open_proven(share: Share, wrapping_key: Any) -> bytes:
         check.verify(bytes.fromhex(wrapped.mac))  # 3
     except InvalidSignature:
         raise WrappedKeyNotProven(
-            f"the share of agent {share.agent_id} holds a wrapped key that its maker did not know, so it may be taken "
-            "from somebody else's message: nothing of it is released. Find out who wrote this record"
+            f"the share of agent {share.agent_id} lacks proof that its creator knew the wrapped key, which may have "
+            "been copied from somebody else's message: nothing is released. Find out who wrote this record"
         ) from None
     return key
 
@@ -109,7 +111,7 @@ def readdress(share: Share, key: bytes, agent_id: str, wrapping_certificate: byt
         FormatError: its key is no RSA key of at least 2048 bits.
     """
     if not wrapping_certificate:
-        raise AgentUnknown("the key is from a token, and the successor has no wrapping_certificate: make one (enrol)")
+        raise AgentUnknown("the key is from a token, and the successor has no wrapping_certificate: create one (enrol)")
     to = cms_parts.read_certificate_recipient(wrapping_certificate)
     if not to.is_rsa:
         raise FormatError("the successor's wrapping certificate is not RSA")
@@ -137,7 +139,7 @@ def encrypt_to_token(key: bytes, token_key: bytes, oaep_hash: str) -> bytes:
     """
     to = cms_parts.read_key_recipient(token_key)
     if not to.is_rsa:
-        raise FormatError("the request's one-time key for a token is not RSA")
+        raise FormatError("the request's ephemeral key for the token is not RSA")
     return bytes(to.public_key.encrypt(key, make_oaep(oaep_hash)))
 
 
@@ -150,7 +152,7 @@ def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
     try:
         return _cut(_UNWRAP[wrapping](key, blob))
     except (InvalidUnwrap, ValueError, FormatError, KeyError) as error:
-        raise OpenError("what the token wrapped does not unwrap with this key, or is no private key") from error
+        raise OpenError("the token's wrapped key cannot be unwrapped with this key, or is not a private key") from error
 
 
 def wrap(key: bytes, wrapping: str, content: bytes) -> bytes:
@@ -173,7 +175,7 @@ def _cut(content: bytes) -> bytes:
     """Without the zeros that SoftHSM puts behind the DER before it wraps."""
     first = der.read_first(content).whole
     if content[len(first) :].strip(b"\0"):
-        raise FormatError("other bytes than zeros stand behind the private key")
+        raise FormatError("non-zero bytes follow the private key")
     return first
 
 

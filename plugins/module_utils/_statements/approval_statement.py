@@ -80,7 +80,7 @@ class Approval(Statement):
         for share in self.shares if version == 3 else ():
             check_digest(share.message_digest)
             if bool(share.wrapped_key_digest) != bool(share.wrapped_key):
-                raise FormatError("released share: a wrapped key has a digest, and there is none without the other")
+                raise FormatError("released share: a wrapped key and its digest must both be present or both be absent")
 
 
 def make_poll(request_id: str, request: RecoveryRequest, key_id: str, approvals: Mapping[str, Sequence[bytes]]) -> Poll:

@@ -89,7 +89,7 @@ class Document:
         if not isinstance(value, dict):
             raise FormatError(f"{known[0]}: not an object")
         if (named := value.pop("format", None)) not in known:
-            raise UnknownVersion(f"{' or '.join(known)} was expected, the object says {str(named)[:40]!r}")
+            raise UnknownVersion(f"{' or '.join(known)} was expected, but the object's format is {str(named)[:40]!r}")
         version = known.index(named) + 1
         document = make_codec(cls, version).load(value)
         document.validate(version)

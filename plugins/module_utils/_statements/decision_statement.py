@@ -83,7 +83,7 @@ class Decision(Statement):
 
     def validate(self, version: int) -> None:
         if self.purpose not in PURPOSES:
-            raise FormatError("decision: its purpose is not known")
+            raise FormatError("decision: its purpose is unknown")
         if times.parse(self.created) >= times.parse(self.expires):
             raise FormatError("decision: it expires before it was created")
 
@@ -156,11 +156,13 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
     """
     payload = dsse.payload_of(envelope, Decision.PAYLOAD_TYPE)
     if canonical.hash_bytes(payload) != decision_id:
-        raise RequestMismatch(f"the vault's decision is another one than {decision_id}: ask the requester for the ID")
+        raise RequestMismatch(
+            f"the decision in the vault does not have the ID {decision_id}: ask the requester for the ID"
+        )
     return Decision.verify(envelope, Decision.parse(payload).requester_certificate)
 
 
 def require_open(decision: Decision) -> None:
     """Raise RequestExpired when the decision's time is over."""
     if times.now() >= times.parse(decision.expires):
-        raise RequestExpired(f"the decision expired at {decision.expires}: make a new one")
+        raise RequestExpired(f"the decision expired at {decision.expires}: create a new one")

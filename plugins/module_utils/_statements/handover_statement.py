@@ -96,15 +96,17 @@ class Handover(Statement):
         if version == 2 and not all(share.message_digest for share in self.shares):
             raise FormatError("handover: a share lacks its digest")
         if isinstance(self.successor, NewGroup) != (version == 3):
-            raise FormatError("handover: version 3, and no other, names a new group")
+            raise FormatError("handover: a new group is required in version 3 and forbidden in other versions")
         if isinstance(new := self.successor, NewGroup):
             ids = {agent.agent_id for agent in new.agents}
             if not 1 <= new.threshold <= len(ids) == len(new.agents) <= MOST_AGENTS:
-                raise FormatError("new group: the threshold does not fit the agents, or one of them is named twice")
+                raise FormatError(
+                    "new group: the threshold is invalid for the number of agents, or an agent is listed twice"
+                )
             if new.prover_id not in ids:
-                raise FormatError("new group: who is to prove the shares is none of its agents")
+                raise FormatError("new group: the prover must be a member of the new group")
             if self.agent_id != new.agent_id:
-                raise FormatError("handover: the group ID is not that of the new group")
+                raise FormatError("handover: the group ID does not match the new group")
 
 
 def sign_handover(

@@ -109,15 +109,17 @@ class RecoveryRequest(Statement):
         if times.parse(self.created) >= times.parse(self.expires):
             raise FormatError("request: it expires before it was created")
         if version > 1 and len(self.places) != len(self.key_ids):
-            raise FormatError("request: there must be a place, or an empty text, for every key ID")
+            raise FormatError("request: there must be a key location, or an empty string, for every key ID")
         for place in filter(None, self.places):
-            check_name(place, "a place", longest=1000)
+            check_name(place, "a key location", longest=1000)
         if any(place.startswith("pkcs11:") for place in self.places) != bool(self.token_key):
-            raise FormatError("request: a key goes into a token exactly when there is a one-time key of a token")
+            raise FormatError(
+                "request: a token's ephemeral key is required for recovery to a token, and forbidden otherwise"
+            )
         if self.token_key_hash not in (_HASHES if self.token_key else ("",)):
-            raise FormatError("request: the token's OAEP hash is not known")
+            raise FormatError("request: the token's OAEP hash is unknown")
         if version == 3 and not self.post_quantum_key:
-            raise FormatError("request: its version has an ML-KEM key, and this is empty")
+            raise FormatError("request: its version requires an ML-KEM key, but the key is empty")
 
 
 def check_shown(reason: str, host: str) -> None:
@@ -148,8 +150,8 @@ def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
     actual_id = canonical.hash_bytes(payload)
     if actual_id != request_id:
         raise RequestMismatch(
-            f"the vault's request has the ID {actual_id}, not {request_id}: it was changed or is another one. "
-            "Ask the requester for the ID that the owner's host shows"
+            f"the request in the vault has the ID {actual_id}, not {request_id}: it was altered or is a different "
+            "request. Ask the requester for the ID that the owner's host shows"
         )
     certificate = RecoveryRequest.parse(payload).requester_certificate
     try:
@@ -161,7 +163,7 @@ def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
 def require_open(request: RecoveryRequest, now: datetime.datetime) -> None:
     """Raise RequestExpired unless ``now`` lies in the request's time (five minutes of clock difference are allowed)."""
     if now >= times.parse(request.expires):
-        raise RequestExpired(f"the request expired at {request.expires}: make a new one")
+        raise RequestExpired(f"the request expired at {request.expires}: create a new one")
     if now + datetime.timedelta(minutes=5) < times.parse(request.created):
         raise RequestExpired(
             f"the request was created at {request.created}, which is in the future: compare the clocks"

@@ -55,7 +55,7 @@ def verify(proof: bytes, public_key: bytes, key_id: str) -> None:
         public_key: DER SubjectPublicKeyInfo.
     """
     if canonical.hash_bytes(public_key) != key_id:
-        raise PossessionNotProven(f"key {key_id}: the public key that the host sent has another key ID")
+        raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     try:
         loaded = serialization.load_der_public_key(public_key)
         stated_id = SigningProof.verify(proof, loaded).key_id

@@ -47,11 +47,11 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
         # What a block is, its DER says.
         blocks = [data] if is_der else pem.read_contents(data, (*pem.CERTIFICATE, *pem.REQUEST))
     except FormatError as error:
-        raise FormatError(f"{source}: no certificate or certificate request can be read from it: {error}") from error
+        raise FormatError(f"{source}: no certificate or CSR can be read from it: {error}") from error
     try:
         return tuple(_read_facts(block, source, tolerant=False) for block in blocks)
     except FormatError as error:
-        raise FormatError(f"{source}: broken certificate or certificate request: {error}") from error
+        raise FormatError(f"{source}: invalid certificate or CSR: {error}") from error
 
 
 def read_tolerantly(data: bytes, source: str) -> CertificateFacts:
@@ -71,7 +71,7 @@ def read_der(data: bytes, source: str) -> CertificateFacts:
     """
     facts = parse(data, source)[0] if data[:1] == b"\x30" else None
     if facts is None or facts.der != data:
-        raise FormatError(f"{source}: not exactly one DER certificate or certificate request")
+        raise FormatError(f"{source}: not exactly one DER certificate or CSR")
     return facts
 
 
@@ -114,7 +114,7 @@ def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
         policy.expect(der.SEQUENCE).children() for policy in der.read_sequence(extensions[_APPLICATION_POLICIES])
     ]
     if not policies or not all(policies):
-        raise FormatError("its application policies have the wrong form")
+        raise FormatError("its application policies are malformed")
     return [der.read_dotted(policy[0]) for policy in policies]
 
 

@@ -7,32 +7,33 @@
 The steps come in this order, and the first that objects is the refusal; so a key has a single class. usage.md
 shows this list (tests/lib/page_tables.py writes it).
 
- 1. SigningOnlyTypeRefused: the type can only sign (Ed25519, Ed448, DSA, RSASSA-PSS, ML-DSA, SLH-DSA), whatever is
-    declared.
- 2. OpenSshKeyRefused: the file has OpenSSH's own key format.
- 3. SshUseRefused: the public key is in ``authorized_keys``, is a host key, has a ``.pub`` file or SSH certificate in
-    its folder, or lies in a folder ``.ssh`` or below ``/etc/ssh``.
- 4. SigningUsageRefused: the usage that is declared, in the key or in its receipt signs or authenticates. The class is
-    ``SigningAttributeRefused`` when the key's attributes on its token let it sign.
- 5. UnknownUsageRefused: nothing states a usage (X25519 and X448 state it by their type).
- 6. UsageAlgorithmRefused: the algorithm cannot have a usage that is stated.
+ 1. SigningOnlyTypeRefused: the key type can only sign (Ed25519, Ed448, DSA, RSASSA-PSS, ML-DSA, SLH-DSA), regardless of
+    the declared usage.
+ 2. OpenSshKeyRefused: the key file is in OpenSSH format.
+ 3. SshUseRefused: the public key is in ``authorized_keys`` or is an SSH host key, or the key has a ``.pub`` file or SSH
+    certificate in its directory, or is stored in a ``.ssh`` directory or under ``/etc/ssh``.
+ 4. SigningUsageRefused: the declared usage, or the usage in the key or its receipt, is for signing or authentication.
+    The class is ``SigningAttributeRefused`` when the key's token attributes allow signing.
+ 5. UnknownUsageRefused: no usage is stated anywhere (X25519 and X448 keys imply one by their type).
+ 6. UsageAlgorithmRefused: the algorithm does not support a stated usage.
  7. UsageConflictRefused: the key itself carries several usages, or one that cannot be read.
- 8. SigningCertificateRefused: a certificate or request for this key allows digitalSignature, nonRepudiation
-    (contentCommitment), keyCertSign, cRLSign, or a bit that no standard names.
- 9. NoKeyUsageRefused: a certificate or request has no key usage extension, none set, or an unreadable one. A
-    certificate for EFS alone passes.
-10. ExtendedKeyUsageRefused: a certificate or request has an extended key usage that is not for encryption, has
-    anyExtendedKeyUsage, or has an empty list. ``clientAuth`` passes in a mail certificate whose key only deciphers.
-11. UsageConflictRefused: a certificate or request allows encryption, but not the kind that this key does, or both.
-12. ForeignCertificateRefused: a file that was named for this key has certificates or requests, and none is for it.
-13. EvidenceNotReadable: something in the key's own folder is or may be a certificate, request or SSH key, and cannot be
-    read (cut off, damaged, encrypted, too large).
-14. DeclaredUsageOnlyRefused: the declared usage is all there is: no usage in the key, no receipt, no certificate or
-    request that confirms it. ``accept_declared_usage`` lifts this step alone. A key file with Windows' mark for
-    all uses (0x90) passes only with a certificate.
-15. SigningRegisterRefused: the vault's signing register has the key.
+ 8. SigningCertificateRefused: a certificate or CSR for this key allows digitalSignature, nonRepudiation
+    (contentCommitment), keyCertSign, cRLSign, or an undefined key usage bit.
+ 9. NoKeyUsageRefused: the key usage extension of a certificate or CSR is missing, empty or unreadable. An EFS-only
+    certificate is accepted.
+10. ExtendedKeyUsageRefused: the extended key usage of a certificate or CSR is empty, or includes anyExtendedKeyUsage or
+    a purpose other than encryption. ``clientAuth`` is accepted in a mail certificate whose key can only decrypt.
+11. UsageConflictRefused: a certificate or CSR allows the wrong kind of encryption for this key (key transport or key
+    agreement), or both kinds.
+12. ForeignCertificateRefused: a file that was given for this key contains certificates or CSRs, but none for this key.
+13. EvidenceNotReadable: a file in the key's directory is or may be a certificate, CSR or SSH key, and cannot be read
+    (truncated, damaged, encrypted or too large).
+14. DeclaredUsageOnlyRefused: the declared usage is not confirmed by a usage in the key, a receipt, a certificate or a
+    CSR. ``accept_declared_usage`` skips only this step. A key file that Windows marked for all uses (0x90) is accepted
+    only with a certificate.
+15. SigningRegisterRefused: the key is in the vault's signing register.
 16. FrozenRefused: the key is frozen.
-17. PolicyRefused: the task's policy forbids archiving keys of this usage.
+17. PolicyRefused: the task's policy forbids archiving keys with this usage.
 
 ``judge`` does steps 1 to 14 on the host. The controller does the rest: it knows the vault (``judge_against_vault``) and
 the policy. What lets a certificate pass steps 9 and 10 is in usages.py.
@@ -126,13 +127,13 @@ def judge_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
     """
     if registered:
         raise SigningRegisterRefused(
-            f"{_shorten(key_id)}: the vault's signing register has this key, so it was made to sign. A signing key is "
-            "never archived; make a new key with the usage key_transport or key_agreement for encryption."
+            f"{_shorten(key_id)}: this key is in the vault's signing register. A signing key is never archived; for "
+            "encryption, generate a new key with the usage key_transport or key_agreement."
         )
     if frozen is not None:
         raise FrozenRefused(
-            f"{_shorten(key_id)}: this key is frozen ({frozen}). Look at the evidence in the event log, revoke its "
-            "certificates, and make a new key."
+            f"{_shorten(key_id)}: this key is frozen ({frozen}). Review the evidence in the event log, revoke the "
+            "key's certificates, and generate a new key."
         )
 
 
@@ -141,20 +142,21 @@ def _judge_type(evidence: Evidence) -> None:
     if _algorithms.can_only_sign(algorithm):
         raise SigningOnlyTypeRefused(
             f"{_name(evidence)}: keys of the type {algorithm} can only sign, and a signing key is never archived. For "
-            "encryption make a key of the algorithm rsa-3072 (key_transport), ec-p256 or x25519 (key_agreement)."
+            "encryption, generate a key with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
+            "(key_agreement)."
         )
 
 
 def _judge_ssh(evidence: Evidence) -> None:
     if evidence.facts.container == "openssh":
         raise OpenSshKeyRefused(
-            f"{_name(evidence)}: this key is in OpenSSH's own format, so it authenticates, and such a key is never "
-            "archived. Make a new key for encryption."
+            f"{_name(evidence)}: this key is in OpenSSH format, so it is an authentication key, which is never "
+            "archived. Generate a new key for encryption."
         )
     if evidence.ssh_uses:
         raise SshUseRefused(
-            f"{_name(evidence)}: the key stands in {_list_some(evidence.ssh_uses)}, so it authenticates for SSH, and "
-            "such a key is never archived. Make a new key for encryption, in a folder that is not SSH's."
+            f"{_name(evidence)}: the key appears in {_list_some(evidence.ssh_uses)}, so it authenticates for SSH, and "
+            "such a key is never archived. Generate a new key for encryption, outside the SSH directories."
         )
 
 
@@ -174,22 +176,22 @@ def _judge_usage(evidence: Evidence) -> str:
     if evidence.facts.container == "token" and evidence.facts.bound_usage in usages.SIGNING:
         raise SigningAttributeRefused(
             f"{_name(evidence)}: the token lets this key sign (SIGN or SIGN_RECOVER is set), so it may have signed, "
-            "and a signing key is never archived. Make a new key with the usage key_transport or key_agreement."
+            "and a signing key is never archived. Generate a new key with the usage key_transport or key_agreement."
         )
     for who, usage in stated.items():
         _judge_signing(_name(evidence), who, usage)
     if not stated:
         raise UnknownUsageRefused(
-            f"{_name(evidence)}: nothing says what this key is for. Declare it with usage: key_transport or "
-            "key_agreement if it has never signed, and name its certificates."
+            f"{_name(evidence)}: the usage of this key is unknown. If it has never signed, declare usage: "
+            "key_transport or key_agreement, and list its certificates."
         )
     for who, usage in stated.items():
         if usage != CONFLICT:
             _judge_algorithm(evidence, who, usage)
     if CONFLICT in stated.values():
         raise UsageConflictRefused(
-            f"{_name(evidence)}: the key itself carries several usages at once, or one that cannot be read. One key "
-            "has one usage: make a new key."
+            f"{_name(evidence)}: the key itself carries several usages, or one that cannot be read. A key must have "
+            "exactly one usage: generate a new key."
         )
     # What is left is one usage: each type of key has a single one that does not sign.
     return next(iter(stated.values()))
@@ -198,8 +200,8 @@ def _judge_usage(evidence: Evidence) -> str:
 def _judge_signing(name: str, who: str, usage: str) -> None:
     if usage in usages.SIGNING:
         raise SigningUsageRefused(
-            f"{name}: {who} is {usage}, and a key that signs or authenticates is never archived. It can be replaced "
-            "when it is lost: make a new one and have it certified."
+            f"{name}: {who} is {usage}, and a key that signs or authenticates is never archived. If it is lost, "
+            "generate a new key and have it certified."
         )
 
 
@@ -219,16 +221,15 @@ def _judge_key_usages(own: tuple[CertificateFacts, ...]) -> None:
         if signing:
             raise SigningCertificateRefused(
                 f"{_show(certificate)} allows {_list_some(signing)}, so the key may have signed, and a signing key is "
-                "never archived. Make a second key with the usage key_transport, and ask the authority for a "
-                "certificate of its own, for encryption alone. Keep this key until what was encrypted to it is "
-                "decrypted (docs/reference/usage.md, Keys that sign and encrypt)."
+                "never archived. Generate a second key with the usage key_transport, and ask the CA for an "
+                "encryption-only certificate for it. Keep this key until all data encrypted to it has been decrypted "
+                "(docs/reference/usage.md, Keys that sign and encrypt)."
             )
     for certificate in own:
         if not certificate.key_usage and not certificate.is_for_efs:
             raise NoKeyUsageRefused(
-                f"{_show(certificate)} has no readable key usage, which allows everything, "
-                "signing too. Make a new key for encryption and have it certified with keyEncipherment or "
-                "keyAgreement."
+                f"{_show(certificate)} has no readable key usage, so it allows every use, including signing. Generate "
+                "a new key for encryption and have it certified with keyEncipherment or keyAgreement."
             )
 
 
@@ -240,8 +241,8 @@ def _judge_extended_key_usages(own: tuple[CertificateFacts, ...]) -> None:
         if beyond or not certificate.extended_key_usage:
             what = _list_some([usages.name_extended_key_usage(oid) for oid in beyond]) if beyond else "none"
             raise ExtendedKeyUsageRefused(
-                f"{_show(certificate)} has the extended key usage {what}, which is not only for "
-                "encryption. Make a new key for encryption and have it certified for that alone."
+                f"{_show(certificate)} has the extended key usage {what}, which is not only for encryption. Generate "
+                "a new key and have it certified for encryption only."
             )
 
 
@@ -251,8 +252,8 @@ def _judge_agreement(own: tuple[CertificateFacts, ...], usage: str) -> None:
         if not certificate.is_for_efs and usage_of(frozenset(certificate.key_usage or ())) != usage:
             bits = " and ".join(usages.list_key_usage_bits(usage))
             raise UsageConflictRefused(
-                f"{_show(certificate)} allows {_list_some(certificate.key_usage or ())}, and this key is for {usage}, "
-                f"which is {bits} alone. Have the key certified for that, or make a new key."
+                f"{_show(certificate)} allows {_list_some(certificate.key_usage or ())}, but this key is for {usage}, "
+                f"which permits only {bits}. Have the key certified for that, or generate a new key."
             )
 
 
@@ -261,8 +262,8 @@ def _judge_named(evidence: Evidence) -> None:
     for certificate in evidence.named:
         if certificate.source not in fitting:
             raise ForeignCertificateRefused(
-                f"certificates: {certificate.source} was named for {_name(evidence)} and holds nothing for this key, "
-                f"but a {certificate.kind} for the key {_shorten(certificate.key_id)}. Name the "
+                f"certificates: {certificate.source} was given for {_name(evidence)}, but contains a "
+                f"{certificate.kind} for the key {_shorten(certificate.key_id)} and none for this key. List the "
                 "certificates of this key."
             )
 
@@ -270,25 +271,24 @@ def _judge_named(evidence: Evidence) -> None:
 def _judge_not_readable(evidence: Evidence) -> None:
     if evidence.not_readable:
         raise EvidenceNotReadable(
-            f"{_name(evidence)}: in the key's own folder something may be a certificate that lets it sign, and cannot "
-            f"be looked at: {evidence.obstacles}"
+            f"{_name(evidence)}: the key's directory contains an unreadable file that may be a certificate that "
+            f"allows signing: {evidence.obstacles}"
         )
 
 
 def _judge_confirmation(evidence: Evidence, own: tuple[CertificateFacts, ...]) -> None:
     if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in own):
         raise DeclaredUsageOnlyRefused(
-            f"{_name(evidence)}: Windows has marked this key for both signing and encryption, so only a "
-            "certificate shows what it is for. Name one that allows encryption only."
+            f"{_name(evidence)}: Windows has marked this key for both signing and encryption, so only a certificate "
+            "can show its usage. Give one that allows encryption only."
         )
     confirmed = (
         evidence.facts.bound_usage or evidence.receipt_usage or _algorithms.find_usage_of_type(evidence.facts.algorithm)
     )
     if not (confirmed or own or evidence.accept_declared_usage):
         raise DeclaredUsageOnlyRefused(
-            f"{_name(evidence)}: nothing but the declared usage says that this key has never signed. Name a "
-            "certificate or request for it that allows encryption only, or vouch for it with accept_declared_usage: "
-            "true."
+            f"{_name(evidence)}: only the declared usage indicates that this key has never signed. Give a certificate "
+            "or CSR for it that allows encryption only, or vouch for it with accept_declared_usage: true."
         )
 
 

@@ -112,7 +112,7 @@ def _find(data: bytes, depth: int) -> Iterator[Piece]:
         certificates = list(_in_base64(block, depth))
         yield from certificates
         if marker is not None and not certificates and _is_damaged(block, marker.group(1) is not None):
-            yield Damaged("it has a PEM block of a certificate that cannot be read")
+            yield Damaged("it contains an unreadable PEM certificate")
 
 
 def _in_base64(text: bytes, depth: int) -> Iterator[Piece]:
@@ -148,9 +148,9 @@ def _in_bytes(data: bytes) -> Iterator[Piece]:
         yield from _in_pkcs12(start)
         return
     if data[:4] == _JKS and _is_cut_off(data):
-        yield Damaged("it is a Java key store that is cut off")
+        yield Damaged("it is a truncated Java keystore")
     if _SIGNED_DATA.match(start) and not _is_whole(start):
-        yield Damaged("it is a PKCS#7 file that is cut off or damaged")
+        yield Damaged("it is a truncated or damaged PKCS#7 file")
     place = damaged = 0
     while beginning := _START.search(data, place):
         try:
@@ -162,10 +162,10 @@ def _in_bytes(data: bytes) -> Iterator[Piece]:
             place = beginning.end()
             damaged += 1
             if damaged > _MOST_DAMAGED:
-                yield Damaged("it has more damaged certificates than any file")
+                yield Damaged("it contains too many damaged certificates")
                 return
             if _REVOCATION_LIST.match(data, beginning.start()) is None:
-                yield Damaged("it has a certificate or certificate request that is damaged")
+                yield Damaged("it contains a damaged certificate or CSR")
 
 
 def _is_cut_off(data: bytes) -> bool:
@@ -193,7 +193,7 @@ def _in_pkcs12(data: bytes) -> Iterator[Piece]:
     try:
         inside = pkcs12.read(data)
     except FormatError:
-        yield Damaged("it is a PKCS#12 file that is damaged")
+        yield Damaged("it is a damaged PKCS#12 file")
         return
     yield from inside.certificates
     if inside.closed_rows:

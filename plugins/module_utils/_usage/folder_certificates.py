@@ -37,12 +37,12 @@ _MAX_PROBLEMS = 100
 #: For trying passphrases on all encrypted files; whoever wrote one decides what a try costs.
 _MAX_SECONDS = 20
 _IN_CLEAR = (
-    "Name it in keys with its passphrase, write it with its certificates in clear (openssl pkcs12 -export -certpbe "
-    "NONE), or move it to another folder."
+    "List it in keys with its passphrase, re-export it with unencrypted certificates (openssl pkcs12 -export "
+    "-certpbe NONE), or move it to another directory."
 )
-_FOLDER = "Archive as root (become: true), or move the key to a folder of its own."
+_FOLDER = "Archive as root (become: true), or move the key to a directory of its own."
 #: What is reported of a path that was to be searched.
-NO_FOLDER = "is no folder on this host"
+NO_FOLDER = "is not a directory on this host"
 
 
 @dataclass(frozen=True)
@@ -141,7 +141,7 @@ class _Gathering:
             return  # a large file that is plainly something else
         source, problems = show(file.path), []
         if file.is_cut:
-            problems.append(f"{source}: not looked at to its end, it is over 1 MiB")
+            problems.append(f"{source}: not looked at completely, it is over 1 MiB")
         pieces = list(self._open(file))
         certificates = list(_read_facts(pieces, source, problems))
         self._certificates += certificates
@@ -151,9 +151,11 @@ class _Gathering:
     def report_left_out(self, end: folder_walk.FolderEnd) -> None:
         """What a walk leaves out by rule."""
         if end.links:
-            self._problems.append(f"{show(end.folder)}: {end.links} symbolic links to other folders were not followed")
+            self._problems.append(
+                f"{show(end.folder)}: {end.links} symbolic links to other directories were not followed"
+            )
         if end.elsewhere:
-            self._problems.append(f"{show(end.folder)}: {end.elsewhere} folders on other file systems were not entered")
+            self._problems.append(f"{show(end.folder)}: {end.elsewhere} directories on other file systems were skipped")
 
     def report(self, problems: list[str], folder: str, remedy: str | None) -> None:
         """Keep the sentences; with a remedy each is an obstacle, where a key in question lies in the folder."""
@@ -200,7 +202,7 @@ def _read_facts(
         try:
             yield certificate_reading.read_tolerantly(piece, source)
         except FormatError as error:
-            problems.append(f"{source}: not looked at, broken certificate or certificate request: {error}")
+            problems.append(f"{source}: not looked at, invalid certificate or CSR: {error}")
 
 
 def _bound(problems: list[str]) -> tuple[str, ...]:
@@ -220,4 +222,4 @@ def check_folders(folders: Iterable[str], option: str) -> None:
     """Raise OptionError unless these are absolute paths of folders."""
     for folder in folders:
         if not os.path.isabs(folder) or not os.path.isdir(folder):
-            raise OptionError(f"{option}: {folder!r} is not the absolute path of a folder on this host")
+            raise OptionError(f"{option}: {folder!r} is not the absolute path of a directory on this host")

@@ -162,9 +162,9 @@ class Walk:
             yield from self._walk_folder(*waiting.pop(), waiting)
         if waiting:
             path = waiting[-1][0]
-            yield self._stop(path, f"{show(path)} and {len(waiting) - 1} more folders: not looked at")
+            yield self._stop(path, f"{show(path)} and {len(waiting) - 1} more directories: not looked at")
         if self._crowded is not None:
-            text = f"not looked at to its end, {_MOST_WAITING} folders wait; search part by part"
+            text = f"not looked at completely, {_MOST_WAITING} directories are already queued; search it in parts"
             yield Missed(self._crowded, f"{show(self._crowded)}: {text}", True)
 
     def _may_go_on(self) -> bool:
@@ -185,7 +185,7 @@ class Walk:
             return
         self._seen_folders[identity] = waiting is not None
         if identity[0] in self._kernels_own:
-            yield Missed(path, f"{show(path)}: not looked at, it is the kernel's", True)
+            yield Missed(path, f"{show(path)}: not looked at, it is a kernel file system", True)
             return
         try:
             descriptor = os.open(path, _FOLDER)
@@ -202,7 +202,7 @@ class Walk:
             self.folders += 1
             yield from self._walk_entries(path, descriptor, status.st_dev, waiting, is_known)
         except OSError as error:
-            yield Missed(path, f"{show(path)}: not looked at to its end, {error.strerror}", True)
+            yield Missed(path, f"{show(path)}: not looked at completely, {error.strerror}", True)
         finally:
             os.close(descriptor)
 
@@ -232,7 +232,7 @@ class Walk:
                 if is_known:
                     continue
                 if self.files >= self._next_look and not self._may_go_on():
-                    yield self._stop(path, f"{show(path)}: not looked at to its end")
+                    yield self._stop(path, f"{show(path)}: not looked at completely")
                     return
                 self.files += 1
                 result = self._read(folder, path, name, flags)

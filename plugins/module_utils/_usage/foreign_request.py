@@ -59,7 +59,7 @@ def write(
     request = der.write(der.SEQUENCE, info, encode_identifier(algorithm, content.signature_hash), signature)
     written = pem.write("CERTIFICATE REQUEST", request)
     if request_profiles.read(written) != content:
-        raise TokenMisbehaved("the token's signature over the certificate request does not verify")
+        raise TokenMisbehaved("the token's signature over the CSR does not verify")
     return written
 
 
@@ -70,7 +70,7 @@ def write_unsigned(content: request_profiles.Content, public_key: bytes) -> byte
     value = der.write(der.BIT_STRING, b"\0", unsigned_request.make_value(info))
     written = pem.write("CERTIFICATE REQUEST", der.write(der.SEQUENCE, info, unsigned_request.IDENTIFIER, value))
     if request_profiles.read(written) != content:
-        raise AssertionError("only keys that decrypt come here")
+        raise AssertionError("only decryption keys are supported here")
     return written
 
 

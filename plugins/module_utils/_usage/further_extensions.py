@@ -28,7 +28,7 @@ _REFUSED = {
     "2.5.29.19": "use certificate_authority",
     TLS_FEATURE: "use tls_feature",
     # Both say what a key is for, to Windows and to old programs, whatever the extended key usage says.
-    "1.3.6.1.4.1.311.21.10": "Windows obeys it and not the extended key usage; use extended_key_usage",
+    "1.3.6.1.4.1.311.21.10": "Windows gives it precedence over the extended key usage; use extended_key_usage",
     "2.16.840.1.113730.1.1": "it is obsolete; use extended_key_usage",
 }
 _OID = re.compile(r"[0-2](\.(0|[1-9][0-9]*))+")
@@ -56,11 +56,13 @@ def read(item: Mapping, usage: str) -> tuple[Extension, ...]:
     extensions = [_read_extension(extension) for extension in item.get("extensions") or ()]
     if item.get("tls_feature"):
         if usage != "authentication":
-            raise OptionError(f"tls_feature: is for servers of TLS, and the usage of this key is {usage}; leave it out")
+            raise OptionError(
+                f"tls_feature: applies only to TLS servers, but the usage of this key is {usage}; remove the option"
+            )
         numbers = sorted({_FEATURES[name] for name in item["tls_feature"]})
         extensions.append(Extension(TLS_FEATURE, der.write(der.SEQUENCE, *map(der.write_integer, numbers)).hex()))
     if len({extension.oid for extension in extensions}) < len(extensions):
-        raise OptionError("extensions: names the same OID twice")
+        raise OptionError("extensions: lists the same OID twice")
     return tuple(sorted(extensions))
 
 
@@ -71,9 +73,9 @@ def check_oid(oid: str) -> None:
         OptionError: it could, or is no OID.
     """
     if not _OID.fullmatch(oid):
-        raise OptionError(f"extensions: {oid!r} is no dotted OID; write it in quotes, like '1.3.6.1.4.1.311.20.2'")
+        raise OptionError(f"extensions: {oid!r} is not a dotted OID; write it in quotes, like '1.3.6.1.4.1.311.20.2'")
     if oid in _REFUSED:
-        raise OptionError(f"extensions: {oid} cannot be asked for here: {_REFUSED[oid]}")
+        raise OptionError(f"extensions: {oid} cannot be requested here: {_REFUSED[oid]}")
 
 
 def _read_extension(option: Mapping) -> Extension:
@@ -83,6 +85,7 @@ def _read_extension(option: Mapping) -> Extension:
         der.read(value)
     except (ValueError, FormatError) as error:
         raise OptionError(
-            f"extensions: the value of {option['oid']} is no DER; write it in hexadecimal and in quotes, like '05:00'"
+            f"extensions: the value of {option['oid']} is not valid DER; write it in hexadecimal and in quotes, like "
+            "'05:00'"
         ) from error
     return Extension(option["oid"], value.hex(), bool(option.get("critical")))

@@ -55,8 +55,10 @@ class CertificateFacts:
 
 
 #: What helps where something in a key's own folder may be its certificate and cannot be looked at.
-AS_ROOT = "Archive as root (become: true), or move it to another folder if it is not this key's."
-MEND = "Mend the file, remove it if it is left over, or move it to another folder if it is not this key's."
+AS_ROOT = "Archive as root (become: true), or move the file to another directory if it does not belong to this key."
+MEND = (
+    "Repair the file, remove it if it is obsolete, or move it to another directory if it does not belong to this key."
+)
 
 
 @dataclass(frozen=True)

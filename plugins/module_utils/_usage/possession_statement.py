@@ -80,7 +80,7 @@ class Statement:
         subject = x509.load_der_x509_certificate(self.certificate).subject
         if content.subject != subject:
             raise OptionError(
-                f"subject: the statement is made by {subject.rfc4514_string()!r}, so the request is for the same "
+                f"subject: the statement is signed by {subject.rfc4514_string()!r}, so the CSR must have the same "
                 "subject (RFC 9883)"
             )
         return dataclasses.replace(content, signature_hash=self.hash_name)
@@ -100,7 +100,7 @@ class Statement:
         identifier = foreign_request.encode_identifier(self.algorithm, self.hash_name)
         written = pem.write("CERTIFICATE REQUEST", der.write(der.SEQUENCE, info, identifier, signature))
         if self.read(written) != content:
-            raise TokenMisbehaved("the signature over the certificate request does not verify")
+            raise TokenMisbehaved("the signature over the CSR does not verify")
         return written
 
     def read(self, data: bytes) -> request_profiles.Content | None:
@@ -163,13 +163,13 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
     try:
         certificate = x509.load_der_x509_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])
     except (FormatError, ValueError) as error:
-        raise OptionError(f"certificate: it is no certificate in PEM that can be read: {error}") from error
+        raise OptionError(f"certificate: it is not a valid PEM certificate: {error}") from error
     if not isinstance(signer.public_key, (rsa.RSAPublicKey, ec.EllipticCurvePublicKey, ed25519.Ed25519PublicKey)):
-        raise OptionError("key: this type of key makes no statements; use RSA, P-256, P-384, P-521 or Ed25519")
+        raise OptionError("key: this type of key cannot sign statements; use RSA, P-256, P-384, P-521 or Ed25519")
     public_key = _encode_public_key(signer.public_key)
     der_certificate = certificate.public_bytes(serialization.Encoding.DER)
     if public_key != identity.make_canonical(identity.public_key_of_certificate(der_certificate)):
-        raise OptionError("certificate: it is of another key than the one that is to sign")
+        raise OptionError("certificate: it does not match the signing key")
     try:
         usage: Any = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
         if not usage.digital_signature:

@@ -122,11 +122,15 @@ def read_wanted(item: dict, usage: str, key_id: str, algorithm: str) -> Content:
     alternatives = alternatives or (_list_host_names(subject) if _SERVER_AUTH in purposes else _list_emails(subject))
     stamps = _TIME_STAMPING in purposes and usage != "certificate_signing"
     if stamps and len(purposes) > 1:
-        raise OptionError("extended_key_usage: timeStamping must be the only one (RFC 3161); use a key for it alone")
+        raise OptionError(
+            "extended_key_usage: timeStamping must be the only one (RFC 3161); use a dedicated key for it"
+        )
     if not list(subject) and not alternatives:
         raise OptionError("subject: is empty; give a subject, or at least one subject_alt_name")
     if item["certificate_authority"] and usage != "certificate_signing":
-        raise OptionError(f"certificate_authority: a key of the usage {usage} signs no certificates; leave it out")
+        raise OptionError(
+            f"certificate_authority: a key with the usage {usage} cannot sign certificates; remove the option"
+        )
     extensions = {(_KEY_USAGE, True)}
     # A name that stands nowhere else is critical (RFC 5280 section 4.2.1.6).
     extensions |= {(_SUBJECT_ALT_NAME, not list(subject))} if alternatives else set()
@@ -210,7 +214,7 @@ def load(data: bytes) -> x509.CertificateSigningRequest:
     try:
         return x509.load_der_x509_csr(pem.read_only(data, pem.REQUEST))
     except (FormatError, ValueError) as error:
-        raise FormatError("there is something else than a certificate request in PEM") from error
+        raise FormatError("it is not a PEM CSR") from error
 
 
 def read(data: bytes) -> Content | None:
@@ -244,7 +248,7 @@ def content_of(request: x509.CertificateSigningRequest) -> Content:
     constraints = values.get(_BASIC_CONSTRAINTS)
     authority = bool(constraints and constraints.ca)
     if constraints and constraints != x509.BasicConstraints(authority, None):
-        raise ValueError("a path length is never asked for here")
+        raise ValueError("a path length constraint is never requested")
     hash_name = _read_hash_name(request)
     key_id, bits = identity.key_id_of_public_key(request.public_key()), _list_bits(values.get(_KEY_USAGE))
     further = _read_further(request, dict(extensions))

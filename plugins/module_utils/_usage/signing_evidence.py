@@ -39,16 +39,16 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
     """
     conflict = next(_find_conflicts(evidence, usage), None)
     if conflict:
-        raise UsageConflictRefused(f"{name}: it does not go out as a key of the usage {usage}: {conflict}")
+        raise UsageConflictRefused(f"{name}: it cannot be exported as a key with the usage {usage}: {conflict}")
     if evidence.not_readable:
         raise EvidenceNotReadable(
-            f"{name}: in the key's own folder something may be a certificate that lets it do more, and cannot be "
-            f"looked at: {evidence.obstacles}"
+            f"{name}: the key's directory contains an unreadable file that may be a certificate that allows other "
+            f"uses: {evidence.obstacles}"
         )
     if not (evidence.facts.bound_usage or evidence.own or evidence.accept_declared_usage):
         raise DeclaredUsageOnlyRefused(
-            f"{name}: nothing but the task says that its usage is {usage}. Name a certificate of it that allows "
-            "nothing else, or vouch for it with accept_declared_usage: true"
+            f"{name}: only the task states that its usage is {usage}. Give a certificate for it that allows nothing "
+            "else, or vouch for it with accept_declared_usage: true"
         )
 
 
@@ -60,7 +60,7 @@ def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
     }
     yield from (f"{who} says {other}" for who, other in stated.items() if other not in (None, usage))
     if evidence.ssh_uses and usage != "authentication":
-        yield f"it stands in {evidence.ssh_uses[0]}, so it authenticates"
+        yield f"it appears in {evidence.ssh_uses[0]}, so it authenticates"
     for certificate in evidence.own:
         source = f"{certificate.source}: this {certificate.kind} for it"
         yield from (f"{source} {text}" for text in _find_beyond(certificate, usage))

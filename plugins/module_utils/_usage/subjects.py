@@ -59,12 +59,14 @@ def read(value: object) -> x509.Name:
         return x509.Name([_make_attribute(name, text) for name, texts in value.items() for text in _make_list(texts)])
     if isinstance(value, str):
         return _from_text(value)
-    raise OptionError("subject: a dictionary like {CN: mail.example.com} or a string like 'CN=mail.example.com'")
+    raise OptionError(
+        "subject: must be a dictionary like {CN: mail.example.com} or a string like 'CN=mail.example.com'"
+    )
 
 
 def _from_text(text: str) -> x509.Name:
     parts, stray = _split_text(text)
-    complaint = f"subject: {stray[:80]!r} says no attribute, like CN= or O=" if stray else ""
+    complaint = f"subject: {stray[:80]!r} has no attribute type, such as CN= or O=" if stray else ""
     try:
         name = x509.Name(
             [_make_part([_make_attribute(attribute.name, attribute.value) for attribute in part]) for part in parts]
@@ -92,7 +94,9 @@ def _make_part(attributes: list[x509.NameAttribute]) -> x509.RelativeDistinguish
     try:
         return x509.RelativeDistinguishedName(attributes)
     except ValueError as error:
-        raise OptionError("subject: a plus sign joins different attributes; one stands there twice") from error
+        raise OptionError(
+            "subject: an attribute appears twice in a multi-valued RDN (joined with a plus sign)"
+        ) from error
 
 
 def _find_known_name(name: str) -> str:
@@ -107,9 +111,11 @@ def _make_list(value: object) -> list:
 def _make_attribute(name: str, value: object) -> x509.NameAttribute:
     oid = _ATTRIBUTES.get(_find_known_name(name), name)
     if not isinstance(oid, str) or not _OID.fullmatch(oid):
-        raise OptionError(f"subject: {name!r} is not known; use one of {', '.join(_ATTRIBUTES)}, or a dotted OID")
+        raise OptionError(f"subject: {name!r} is unknown; use one of {', '.join(_ATTRIBUTES)}, or a dotted OID")
     if not isinstance(value, (str, int)) or isinstance(value, bool):
-        raise OptionError(f"subject: the value of {name} is {str(value)[:80]} and no text; put it in quotes, like 'NO'")
+        raise OptionError(
+            f"subject: the value of {name} is {str(value)[:80]}, which is not a string; put it in quotes, like 'NO'"
+        )
     _check_limit(name, oid, str(value))
     try:
         if oid == _COMMON_NAME and len(str(value).encode("utf-8")) > _MOST_BYTES:
@@ -190,14 +196,14 @@ def _split_attributes(text: str, piece: re.Pattern[str]) -> tuple[list[_Part], s
         match = piece.match(text, place)
         if match is None:
             raise OptionError(
-                f"subject: cannot be read from {text[place:][:40]!r} on; a backslash stands before a comma, plus sign, "
-                "quote or two hexadecimal digits; write two where one is meant"
+                f"subject: cannot be parsed at {text[place:][:40]!r}; a backslash must be followed by a comma, plus "
+                "sign, quote or two hexadecimal digits; write a literal backslash as two"
             )
         value = _unescape(match)
         if match["name"]:
             parts.append(_Part(match["name"], value, joined=end == "+"))
         elif not value:
-            raise OptionError(f"subject: nothing stands beside a separator in {text[:80]!r}; leave the separator out")
+            raise OptionError(f"subject: {text[:80]!r} has an empty component; remove the extra separator")
         else:
             stray = stray or value
             before = parts.pop() if parts else _Part("CN", "")
@@ -215,7 +221,7 @@ def _unescape(match: re.Match[str]) -> str:
             return bytes.fromhex(hexadecimal[1]).decode("utf-8")
         return _ESCAPED.sub(_read_byte, value.encode("utf-8")).decode("utf-8")
     except ValueError as error:
-        raise OptionError(f"subject: {value[:40]!r} is no UTF-8 in hexadecimal") from error
+        raise OptionError(f"subject: {value[:40]!r} is not hexadecimal UTF-8") from error
 
 
 def _read_byte(pair: re.Match[bytes]) -> bytes:
@@ -237,12 +243,12 @@ class _Limit:
 
 
 def _limit_text(most: int) -> _Limit:
-    return _Limit(1, most, f"1 to {most} characters", "shorten it, or leave an empty one out")
+    return _Limit(1, most, f"1 to {most} characters", "shorten it, or omit it if it is empty")
 
 
-_COUNTRY = _Limit(2, 2, "two letters", "write them as in ISO 3166, like DE for Germany", "[A-Za-z]")
+_COUNTRY = _Limit(2, 2, "two letters", "use the ISO 3166 code, such as DE for Germany", "[A-Za-z]")
 _PRINTABLE = _Limit(
-    *(1, 64, "1 to 64 letters of A to Z, digits, blanks and '()+,-./:=?", "write it with these"),
+    *(1, 64, "1 to 64 characters from A to Z, digits, spaces and '()+,-./:=?", "use only these characters"),
     r"[A-Za-z0-9 '()+,./:=?-]",
 )
 #: RFC 5280, appendix A.1, whose bounds are mandatory. Each version of cryptography checks other ones, and writes the
@@ -254,12 +260,12 @@ _LIMITS = {
     **dict.fromkeys(("2.5.4.7", "2.5.4.8", "2.5.4.65"), _limit_text(128)),
     **dict.fromkeys(("2.5.4.10", "2.5.4.11", "2.5.4.12"), _limit_text(64)),
     "1.2.840.113549.1.9.1": _Limit(
-        *(1, 255, "1 to 255 characters of ASCII"),
-        "write its domain in the xn-- form, and leave out an address that has other characters before the @",
+        *(1, 255, "1 to 255 ASCII characters"),
+        "write its domain in the xn-- form, and omit an address with non-ASCII characters before the @",
         r"[\x01-\x7f]",
     ),
     "0.9.2342.19200300.100.1.25": _Limit(
-        1, 63, "1 to 63 characters of ASCII", "write it in the xn-- form", r"[\x01-\x7f]"
+        1, 63, "1 to 63 ASCII characters", "write it in the xn-- form", r"[\x01-\x7f]"
     ),
 }
 
@@ -272,4 +278,4 @@ def _check_limit(name: str, oid: str, value: str) -> None:
     """
     limit = _LIMITS.get(oid)
     if limit and not re.fullmatch(f"{limit.character}{{{limit.least},{limit.most}}}", value):
-        raise OptionError(f"subject: {name} cannot be {value[:80]!r}; it has {limit.description}: {limit.remedy}")
+        raise OptionError(f"subject: {name} cannot be {value[:80]!r}; it must have {limit.description}: {limit.remedy}")

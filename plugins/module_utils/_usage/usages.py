@@ -109,11 +109,11 @@ def list_extended_key_usages(usage: str, wanted: list[str]) -> tuple[str, ...]:
     for item, oid in zip(wanted, oids):
         if oid not in allowed.values() and not (usage in SIGNING and is_own(oid)):
             raise OptionError(
-                f"extended_key_usage: {item!r} is not allowed for a key of the usage {usage}; allowed are "
+                f"extended_key_usage: {item!r} is not allowed for a key with the usage {usage}; choose from "
                 f"{', '.join(allowed)}{', or a dotted OID that has no name here' if usage in SIGNING else ''}"
             )
     if len(set(oids)) != len(oids):
-        raise OptionError("extended_key_usage: names the same one twice")
+        raise OptionError("extended_key_usage: lists the same usage twice")
     return oids
 
 

@@ -526,7 +526,7 @@ GROUPS = [
     Row(
         "encryption key is the signing key",
         "RecoveryGroupError",
-        (*AGENT, "two keys"),
+        (*AGENT, "a separate key"),
         lambda b: b.agent(encryption_certificate=material(b, "dual"), signing_certificate=material(b, "dual")),
         dual,
     ),

@@ -29,7 +29,7 @@ _MOST_PIECES = 1_000_000
 #: Steps over elements in one message. The largest that is read, streamed in pieces of 1,000 bytes, takes a sixth.
 _MOST_STEPS = 5_000_000
 _SPENT_AT_ONCE = 1024
-_TOO_MANY = "the message is made of more pieces than any program makes"
+_TOO_MANY = "the message has too many elements"
 _LEFT: ContextVar[list[int] | None] = ContextVar("elements_left", default=None)
 
 
@@ -116,18 +116,18 @@ def _gather(data: Any, start: int, stop: int, pieces: list[Any], depth: int) -> 
         elif tag == OCTETS | CONSTRUCTED and depth < _DEEPEST_PIECES:
             _gather(data, begin, end, pieces, depth + 1)
         else:
-            raise DataDamaged("an octet string in pieces holds something else")
+            raise DataDamaged("a constructed octet string contains an element of another type")
         if len(pieces) > _MOST_PIECES:
-            raise DataTooLarge("the content is in more pieces than any program makes")
+            raise DataTooLarge("the content is split into too many pieces")
 
 
 def read_header(data: Any, place: int, end: int, most: int | None = None) -> tuple[int, int, int | None]:
     """Tag, place of the content, and its end (None: at an end mark), which lies in the data, or before ``most``."""
     if end < place + 2:
-        raise DataDamaged("the message is cut off")
+        raise DataDamaged("the message is truncated")
     tag, size, start = data[place], data[place + 1], place + 2
     if tag & 0x1F == 0x1F:
-        raise DataDamaged("the message has a tag that no message has")
+        raise DataDamaged("the message has an invalid tag")
     if size < 0x80:
         stop = start + size
     elif size == 0x80:
@@ -137,11 +137,11 @@ def read_header(data: Any, place: int, end: int, most: int | None = None) -> tup
     else:
         count = size & 0x7F
         if count > 8 or end < start + count:
-            raise DataDamaged("the message is cut off, or a length is longer than any")
+            raise DataDamaged("the message is truncated, or a length is too large")
         stop = start + count + int.from_bytes(data[start : start + count], "big")
         start += count
     if stop > (end if most is None else most):
-        raise DataDamaged("the message is cut off, or an element is longer than what it lies in")
+        raise DataDamaged("the message is truncated, or an element is longer than its parent")
     return tag, start, stop
 
 
@@ -164,5 +164,5 @@ def _find_end_mark(data: Any, place: int, end: int) -> int:
         if stop is None:
             depth += 1
             if depth > _DEEPEST:
-                raise DataDamaged("the message is nested deeper than any")
+                raise DataDamaged("the message is nested too deeply")
         place = start if stop is None else stop

@@ -31,7 +31,7 @@ except ImportError as error:
     note_missing_library(error)
 
 #: In these words always; see above.
-NOT_OPENED = "the content does not decrypt: it was altered, or is encrypted with another key than its recipient's"
+NOT_OPENED = "the content cannot be decrypted: it was altered, or is encrypted with a key other than the recipient's"
 _AES = "2.16.840.1.101.3.4.1."
 #: Object identifier: kind, bytes of the key (0: any), and what of the parameters is read.
 _KINDS: dict[bytes, tuple[str, int]] = {
@@ -85,10 +85,10 @@ def read(name: bytes, parameters: der.Element | None) -> ContentCipher:
         DataDamaged: its parameters do not have their form.
     """
     if name not in _KINDS:
-        raise DataUnsupported(f"the content is encrypted with a cipher that is not read ({_read_dotted(name)})")
+        raise DataUnsupported(f"the content is encrypted with an unsupported cipher ({_read_dotted(name)})")
     kind, size = _KINDS[name]
     if parameters is None:
-        raise DataDamaged("the cipher of the content has no parameters")
+        raise DataDamaged("the content cipher has no parameters")
     if kind in ("aes-gcm", "aes-ccm"):
         fields = parameters.expect(der.SEQUENCE).children()
         tag_size = fields[1].integer() if len(fields) > 1 else 12  # RFC 5084 section 3.2: 12 unless it says otherwise
@@ -100,10 +100,10 @@ def read(name: bytes, parameters: der.Element | None) -> ContentCipher:
         version = fields[0].integer() if len(fields) > 1 else 32
         return ContentCipher(kind, size, fields[-1].expect(der.OCTET_STRING).body, _RC2_BITS.get(version, version))
     if kind == "cast5":
-        raise DataUnsupported("the content is encrypted with CAST5, which is not read")
+        raise DataUnsupported("the content is encrypted with CAST5, which is unsupported")
     start = parameters.expect(der.OCTET_STRING).body
     if len(start) != _BLOCK.get(kind, 8):
-        raise DataDamaged("the initialisation vector of the content does not have the cipher's size")
+        raise DataDamaged("the content's initialisation vector has the wrong size for the cipher")
     return ContentCipher(kind, size, start)
 
 
@@ -130,7 +130,9 @@ def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Any], tag: bytes
     except (ValueError, InvalidTag) as error:
         raise DataNotOpened(NOT_OPENED) from error
     except UnsupportedAlgorithm as error:
-        raise DataUnsupported(f"the content is encrypted with {cipher.kind}, which this host does not have") from error
+        raise DataUnsupported(
+            f"the content is encrypted with {cipher.kind}, which this host does not support"
+        ) from error
 
 
 class _Stream:
@@ -177,7 +179,7 @@ def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, bound: bytes) -> 
         DataTooLarge: the cipher cannot be done piece by piece.
     """
     if cipher.kind not in ("aes-cbc", "aes-gcm", "3des", "camellia"):
-        raise DataTooLarge(f"a file of this size is not decrypted with {cipher.kind}: use openssl cms -decrypt")
+        raise DataTooLarge(f"the file is too large to be decrypted with {cipher.kind}: use openssl cms -decrypt")
     return _Stream(cipher, key, tag, bound)
 
 
@@ -228,13 +230,13 @@ def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, data: bytes) -> bytes
         from Cryptodome.Cipher import ARC2, DES
     except ImportError as error:
         raise DataUnsupported(
-            f"the content is encrypted with {cipher.kind.upper()}, for which python3-pycryptodome is needed: "
-            "install it and run again"
+            f"the content is encrypted with {cipher.kind.upper()}, which requires python3-pycryptodome: install it "
+            "and run again"
         ) from error
     if cipher.kind == "des":
         return DES.new(key, DES.MODE_CBC, iv=cipher.start).decrypt(data)  # noqa: S304 - old mail
     if cipher.bits not in range(40, 1025):
-        raise DataUnsupported("the content is encrypted with RC2 of fewer than 40 bits, which is not read")
+        raise DataUnsupported("the content is encrypted with RC2 of fewer than 40 bits, which is unsupported")
     return ARC2.new(key, ARC2.MODE_CBC, iv=cipher.start, effective_keylen=cipher.bits).decrypt(data)  # noqa: S304
 
 

@@ -122,9 +122,9 @@ class Decryptor:
             issuer, serial, written, identifier = _read_parts(certificate)
             same = written == spki or _encode_public_key(serialization.load_der_public_key(written)) == spki
         except (FormatError, ValueError, TypeError, UnsupportedAlgorithm) as error:
-            raise OptionError(f"certificates: one of those for {self.name} is no certificate that is read") from error
+            raise OptionError(f"certificates: a certificate for {self.name} cannot be read") from error
         if not same:
-            raise OptionError(f"certificates: one of those for {self.name} belongs to another key")
+            raise OptionError(f"certificates: a certificate for {self.name} belongs to another key")
         self._names.add((issuer, serial))
         self._identifiers |= {identifier} if identifier else set()
 
@@ -171,7 +171,9 @@ class Decryptor:
         try:
             key = self._agree(encrypted) if encrypted.scheme == ECDH else self._decrypt(encrypted)
         except UnsupportedAlgorithm as error:
-            raise DataUnsupported(f"{encrypted.scheme} is done with parameters that this host does not have") from error
+            raise DataUnsupported(
+                f"{encrypted.scheme} is used with parameters that this host does not support"
+            ) from error
         fits = len(key) == size if size else bool(key)
         random = os.urandom(size or 16)
         return (key if fits else random), fits
@@ -200,7 +202,7 @@ class Decryptor:
 
     def _agree(self, encrypted: EncryptedKey) -> bytes:
         if encrypted.agreed is None:
-            raise AssertionError("an ECDH recipient without its parameters")
+            raise AssertionError("an ECDH recipient has no parameters")
         try:
             return key_agreement.unwrap(self.private_key, encrypted.agreed, encrypted.encrypted)
         except ValueError:

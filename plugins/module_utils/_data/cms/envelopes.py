@@ -146,10 +146,10 @@ def explain_recipients(keys: Sequence[EncryptedKey], passed_over: Sequence[str])
     """The error of a message that is for others."""
     if not keys:
         others = ", ".join(sorted(set(passed_over))) or "nobody"
-        return NoKeyForData(f"it is encrypted to {others}, and to no private key")
+        return NoKeyForData(f"it is encrypted to {others}, not to a public key")
     named = "; ".join(sorted({_name_recipient(key.recipient) for key in keys})[:5])
     return NoKeyForData(
-        f"it is encrypted to others than the given keys ({named}): another generation of the key may be needed"
+        f"it is encrypted to none of the given keys (recipients: {named}): an older or newer key may be needed"
     )
 
 

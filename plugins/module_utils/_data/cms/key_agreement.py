@@ -97,7 +97,7 @@ def _agree_on_secret(private_key: Any, point: bytes) -> bytes:
         kind = BY_WORD[algorithm].keys("Public")
         if isinstance(public_key, kind):
             return bytes(private_key.exchange(kind.from_public_bytes(point)))
-    raise DataUnsupported("ECDH with a key of this type is not read")
+    raise DataUnsupported("ECDH with this key type is unsupported")
 
 
 def _derive_keys(secret: bytes, agreed: Agreed, size: int) -> Iterator[bytes]:

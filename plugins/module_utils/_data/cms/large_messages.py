@@ -53,13 +53,13 @@ class LargeMessage:
         except FormatError as error:
             raise DataDamaged(f"the message cannot be read ({error})") from error
         except (IndexError, ValueError) as error:
-            raise DataDamaged("the message cannot be read: something in it is missing") from error
+            raise DataDamaged("the message cannot be read: a required element is missing") from error
 
     def _read(self) -> None:
         if self._head[:1] != b"\x30":
             raise DataTooLarge(
-                "a file of this size is read in DER only, and it is text: convert it with openssl cms -cmsout -inform "
-                "PEM -outform DER, and name what comes out"
+                "a file of this size must be DER, not text: convert it with openssl cms -cmsout -inform PEM -outform "
+                "DER and use the result as the source"
             )
         place = self._enter(0, der.SEQUENCE)
         kind, place = self._take(place, der.OID)
@@ -82,14 +82,14 @@ class LargeMessage:
         """Where the content of an element begins, whose end may be far behind."""
         found, start, dummy = ber_walk.read_header(self._head, place, len(self._head), self._size)
         if found != tag:
-            raise DataDamaged("it is no encrypted message")
+            raise DataDamaged("it is not an encrypted message")
         return start
 
     def _take(self, place: int, tag: int) -> tuple[bytes, int]:
         """A small element, whole, and the place behind it."""
         element = ber_walk.read_element(self._head, place, len(self._head))
         if element[0] != tag:
-            raise DataDamaged("it is no encrypted message")
+            raise DataDamaged("it is not an encrypted message")
         return self._head[place : element[3]], element[3]
 
     def walk_pieces(self) -> Iterator[bytes]:
@@ -102,7 +102,7 @@ class LargeMessage:
         elif tag == 0xA0:
             yield from self._walk_strings(start, stop)
         else:
-            raise DataDamaged("the message has no encrypted content: it is kept elsewhere, or was cut off")
+            raise DataDamaged("the message has no encrypted content: the content is detached or truncated")
 
     def _walk_strings(self, place: int, stop: int | None) -> Iterator[bytes]:
         """The octet strings that a content consists of, read many at once."""
@@ -116,7 +116,7 @@ class LargeMessage:
                 break
             tag, start, end = ber_walk.read_header(buffer, begin, len(buffer), self._size)
             if tag != der.OCTET_STRING or end is None:
-                raise DataDamaged("an octet string in pieces holds something else")
+                raise DataDamaged("a constructed octet string contains an element of another type")
             if end <= len(buffer):
                 yield buffer[start:end]
             else:
@@ -152,7 +152,7 @@ class LargeMessage:
     def _pread(self, place: int, size: int) -> bytes:
         content = os.pread(self._file, size, place)
         if len(content) != size:
-            raise DataDamaged("the message is cut off")
+            raise DataDamaged("the message is truncated")
         return content
 
     @property

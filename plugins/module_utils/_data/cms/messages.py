@@ -46,7 +46,7 @@ _OTHERS = {
     DATA: "plain data",
     der.oid(f"{_PKCS7}4"): "signed and enveloped (PKCS#7 1.4)",
     der.oid(f"{_PKCS7}5"): "a digest",
-    der.oid(f"{_PKCS7}6"): "encrypted with a key that is not in it",
+    der.oid(f"{_PKCS7}6"): "encrypted with a key that is not in the message",
     der.oid("1.2.840.113549.1.9.16.1.2"): "authenticated, not encrypted",
     COMPRESSED_DATA: "compressed",
 }
@@ -157,7 +157,7 @@ def _read(message: Any, info: Info) -> Envelope:
     except FormatError as error:
         raise DataDamaged(f"the message cannot be read ({error})") from error
     except (IndexError, ValueError) as error:
-        raise DataDamaged("the message cannot be read: something in it is missing") from error
+        raise DataDamaged("the message cannot be read: a required element is missing") from error
 
 
 def require_enveloped(name: bytes) -> None:
@@ -165,9 +165,9 @@ def require_enveloped(name: bytes) -> None:
     if name in _OTHERS and name not in _UNREADABLE:
         raise NotEncrypted(f"there is nothing to decrypt: it is {_OTHERS[name]}")
     if name in _UNREADABLE:
-        raise DataUnsupported(f"it is {_OTHERS[name]}, which is not read")
+        raise DataUnsupported(f"it is {_OTHERS[name]}, which is unsupported")
     if name not in (ENVELOPED_DATA, AUTH_ENVELOPED_DATA):
-        raise DataUnsupported(f"it is a message of a type that is not read ({recipients.show(name)})")
+        raise DataUnsupported(f"the message type is unsupported ({recipients.show(name)})")
 
 
 def open_envelope(
@@ -201,7 +201,7 @@ def _find_pem_body(data: bytes) -> bytes:
     begin = _PEM_BEGIN.match(data)
     end = -1 if begin is None else data.find(b"-----END " + begin[1] + b"-----", begin.end())
     if begin is None or end < 0:
-        raise DataDamaged("the PEM block has no end")
+        raise DataDamaged("the PEM block has no END line")
     return data[begin.end() : end].replace(b"\r", b"").strip().rsplit(b"\n\n", 1)[-1]
 
 
@@ -209,7 +209,7 @@ def _decode_base64(text: bytes) -> bytes:
     try:
         return base64.b64decode(text)
     except (binascii.Error, ValueError) as error:
-        raise DataDamaged("the base64 of the message is cut off or altered") from error
+        raise DataDamaged("the message's base64 is truncated or altered") from error
 
 
 def read_content_info(message: Any) -> Info:
@@ -220,11 +220,11 @@ def read_content_info(message: Any) -> Info:
     """
     tag, start, stop, dummy = ber_walk.read_element(message, 0, len(message))
     if tag != der.SEQUENCE:
-        raise DataDamaged("it is no CMS or PKCS#7 message")
+        raise DataDamaged("it is not a CMS or PKCS#7 message")
     inside = ber_walk.walk_children(message, start, stop)
     tag, begin, end, dummy = next(inside, (0, 0, 0, 0))
     if tag != der.OID or end - begin > 64:
-        raise DataDamaged("it is no CMS or PKCS#7 message")
+        raise DataDamaged("it is not a CMS or PKCS#7 message")
     name = bytes(message[begin - 2 : end])
     explicit = next(inside, None)
     if explicit is None or explicit[0] != 0xA0:
@@ -236,16 +236,16 @@ def _read_envelope(data: Any, content: tuple[int, int, int, int], authenticated:
     tag, start, stop, dummy = content
     parts = list(recipients.walk_with_starts(data, start, stop))
     if tag != der.SEQUENCE or not parts or parts.pop(0)[0] != der.INTEGER:
-        raise DataDamaged("it is no encrypted message")
+        raise DataDamaged("it is not an encrypted message")
     if parts and parts[0][0] == 0xA0:  # originatorInfo
         parts.pop(0)
     if len(parts) < 2 or parts[0][0] != der.SET or parts[1][0] != der.SEQUENCE:
-        raise DataDamaged("it is no encrypted message")
+        raise DataDamaged("it is not an encrypted message")
     recipient_infos, encrypted, rest = parts[0], parts[1], parts[2:]
     keys, passed_over = recipients.read(data, recipient_infos)
     kind, cipher, pieces = _read_encrypted_content(data, encrypted)
     if authenticated and not cipher.authenticated:
-        raise DataDamaged("the cipher of the content is not one of such a message")
+        raise DataDamaged("the content cipher is invalid for this message type")
     tag_bytes, bound = read_authentication(data, rest) if authenticated else (b"", b"")
     if cipher.authenticated and not authenticated:  # as BouncyCastle writes it
         pieces, tag_bytes = _split_tag(pieces)
@@ -262,7 +262,7 @@ def _split_tag(pieces: Sequence[Any]) -> tuple[Sequence[Any], bytes]:
         tag = bytes(last[begin:]) + tag
         left += [last[:begin]] if begin else []
     if len(tag) < _TAG_SIZE:
-        raise DataDamaged("the message is cut off: its content is shorter than an authentication tag")
+        raise DataDamaged("the message is truncated: its content is shorter than an authentication tag")
     return left, tag
 
 
@@ -274,7 +274,7 @@ def _read_encrypted_content(data: Any, content_info: Any) -> tuple[bytes, conten
     fields = recipients.read_small(data, parts[1][4], parts[1][3]).children()
     cipher = content_ciphers.read(fields[0].whole, fields[1] if len(fields) > 1 else None)
     if len(parts) < 3 or parts[2][0] & ~ber_walk.CONSTRUCTED != 0x80:
-        raise DataDamaged("the message has no encrypted content: it is kept elsewhere, or was cut off")
+        raise DataDamaged("the message has no encrypted content: the content is detached or truncated")
     return kind, cipher, ber_walk.read_octets(data, parts[2][:4])
 
 

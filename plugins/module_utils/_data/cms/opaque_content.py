@@ -76,9 +76,9 @@ def _decompress(content: bytes) -> bytes:
     try:
         result = work.decompress(content, _MOST)
     except zlib.error as error:
-        raise DataDamaged("what is compressed in the mail is cut off or altered") from error
+        raise DataDamaged("the compressed content of the message is truncated or altered") from error
     if work.unconsumed_tail:
-        raise DataTooLarge("what is compressed in the mail is larger than any mail")
+        raise DataTooLarge("the compressed content of the message exceeds the size limit")
     if not work.eof:
-        raise DataDamaged("what is compressed in the mail is cut off")
+        raise DataDamaged("the compressed content of the message is truncated")
     return result

@@ -54,7 +54,7 @@ def show(name: bytes) -> str:
 def read_small(data: Any, start: int, end: int, most: int = _LARGEST_PART) -> der.Element:
     """A part of the message that is not its content, as DER."""
     if end - start > most:
-        raise DataTooLarge("a part of the message is larger than any such part")
+        raise DataTooLarge("a part of the message is too large")
     return as_der(bytes(data[start:end]))
 
 
@@ -75,7 +75,7 @@ def walk_with_starts(data: Any, start: int, stop: int) -> Any:
     while place < stop:
         count += 1
         if count > _MOST_PARTS:
-            raise DataDamaged("the message has more parts than any")
+            raise DataDamaged("the message has too many parts")
         child = ber_walk.read_element(data, place, stop)
         yield (*child, place)
         place = child[3]
@@ -108,13 +108,13 @@ def read(data: Any, infos: Any) -> tuple[list[EncryptedKey], list[str]]:
             passed_over.append(_KINDS_OF_RECIPIENTS.get(tag, "an unknown kind of recipient"))
         place = behind
         if len(keys) + len(passed_over) > _MOST_RECIPIENTS:
-            raise DataTooLarge("the message has more recipients than any")
+            raise DataTooLarge("the message has too many recipients")
     return keys, passed_over
 
 
 def _read_transport(data: Any, start: int, stop: int) -> EncryptedKey:
     if stop - start > _LARGEST_PART:
-        raise DataTooLarge("a part of the message is larger than any such part")
+        raise DataTooLarge("a part of the message is too large")
     version, recipient, method, encrypted = walk_with_starts(data, start, stop)
     if version[0] != der.INTEGER or encrypted[0] & ~ber_walk.CONSTRUCTED != der.OCTET_STRING:
         raise DataDamaged("a recipient of the message cannot be read")
@@ -124,7 +124,7 @@ def _read_transport(data: Any, start: int, stop: int) -> EncryptedKey:
     if fields[0].whole == _RSA:
         return EncryptedKey(named, decryptors.RSA_PKCS1, key)
     if fields[0].whole != _OAEP:
-        raise DataUnsupported(f"a recipient by a method that is not read ({show(fields[0].whole)})")
+        raise DataUnsupported(f"a recipient with an unsupported algorithm ({show(fields[0].whole)})")
     return EncryptedKey(named, decryptors.RSA_OAEP, key, *_read_oaep(list(fields[1:])))
 
 
@@ -156,12 +156,12 @@ def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
     if 0xA1 in chosen:
         fields = chosen[0xA1].children()
         if fields[0].whole != _MGF1:
-            raise DataUnsupported("a recipient by RSA-OAEP with another mask function than MGF1")
+            raise DataUnsupported("an RSA-OAEP recipient with a mask function other than MGF1")
         mask_name = read_hash(fields[1]) if len(fields) > 1 else "sha1"
     if 0xA2 in chosen:
         fields = chosen[0xA2].children()
         if fields[0].whole != _P_SPECIFIED:
-            raise DataUnsupported("a recipient by RSA-OAEP with another source of its label")
+            raise DataUnsupported("an RSA-OAEP recipient with an unsupported label source")
         label = fields[1].expect(der.OCTET_STRING).body if len(fields) > 1 else b""
     return hash_name, mask_name, label
 
@@ -174,7 +174,7 @@ def read_hash(algorithm: der.Element) -> str:
     """
     name = algorithm.children()[0].whole
     if name not in _HASHES:
-        raise DataUnsupported(f"a hash function that is not read ({show(name)})")
+        raise DataUnsupported(f"an unsupported hash algorithm ({show(name)})")
     return _HASHES[name]
 
 
@@ -197,11 +197,11 @@ def _read_scheme(method: bytes) -> tuple[bytes, bytes, bytes]:
     """Scheme, key wrap, and the name of that."""
     fields = as_der(method).children()
     if fields[0].whole not in key_agreement.SCHEMES or len(fields) < 2:
-        raise DataUnsupported(f"a key agreement that is not read ({show(fields[0].whole)})")
+        raise DataUnsupported(f"an unsupported key agreement algorithm ({show(fields[0].whole)})")
     wrap = fields[1]
     wrap_name = wrap.children()[0].whole
     if wrap_name not in key_agreement.WRAPS:
-        raise DataUnsupported(f"a key agreement with a key wrap that is not read ({show(wrap_name)})")
+        raise DataUnsupported(f"a key agreement with an unsupported key wrap algorithm ({show(wrap_name)})")
     return fields[0].whole, wrap.whole, wrap_name
 
 

@@ -33,7 +33,7 @@ except ImportError as error:
 
 _MESSAGE_DIGEST = der.oid("1.2.840.113549.1.9.4")
 _PSS = der.oid("1.2.840.113549.1.1.10")
-_NOT_FITTING, _NOT_CHECKED = "the signature does not fit", "the signature was not checked"
+_NOT_FITTING, _NOT_CHECKED = "the signature does not verify", "the signature was not checked"
 
 
 def name_signers(message: Any, content: bytes) -> list[str]:

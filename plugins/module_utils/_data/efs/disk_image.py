@@ -31,16 +31,16 @@ _EWF = "ewfexport -u -f raw -t {image} {image} (Debian: ewf-tools)"
 _CLONE = "ntfsclone --restore-image --output {raw} {image} (Debian: ntfs-3g)"
 #: Images that are no raw ones: what stands at which place, what it is called, and what makes a raw one of it.
 _FORMATS = (
-    (0, b"EVF\x09\x0d\x0a\xff\x00", "an image of EnCase (E01)", _EWF),
-    (0, b"EVF2\x0d\x0a\x81\x00", "an image of EnCase (Ex01)", _EWF),
+    (0, b"EVF\x09\x0d\x0a\xff\x00", "an EnCase image (E01)", _EWF),
+    (0, b"EVF2\x0d\x0a\x81\x00", "an EnCase image (Ex01)", _EWF),
     (0, b"conectix", "a dynamic VHD", _QEMU),
     (0, b"vhdxfile", "a VHDX", _QEMU),
     (0, b"QFI\xfb", "a qcow2 image", _QEMU),
     (0, b"KDMV", "a VMDK", _QEMU),
     (0, b"COWD", "a VMDK", _QEMU),
-    (0, b"# Disk DescriptorFile", "the description of a VMDK", _QEMU),
+    (0, b"# Disk DescriptorFile", "a VMDK descriptor", _QEMU),
     (64, b"\x7f\x10\xda\xbe", "a VDI", _QEMU),
-    (0, b"\0ntfsclone-image", "an image of ntfsclone", _CLONE),
+    (0, b"\0ntfsclone-image", "an ntfsclone image", _CLONE),
 )
 #: Volumes that are encrypted as a whole.
 _ENCRYPTED = (
@@ -104,7 +104,7 @@ def find_volumes(descriptor: int, path: str) -> list[Found]:
         # A volume's last sector is a copy of its first.
         if any(is_ntfs(read(size - sector, 512)) for sector in (512, 4096)):
             return [Found("", 0, size)]
-        raise FormatError("it is no NTFS volume, and no disk with partitions")
+        raise FormatError("it is neither an NTFS volume nor a partitioned disk")
     partitions = partition_table.find_partitions(read, size)
     volumes = [found for partition in partitions if (found := _look_at(read, size, partition))]
     if not volumes:
@@ -123,7 +123,7 @@ def require_no_windows(descriptor: int, path: str) -> None:
         find_volumes(descriptor, path)
     except FormatError:
         return
-    raise DataUnsupported("it is the image of a disk or volume of Windows: name it as a source of its own")
+    raise DataUnsupported("it is an image of a Windows disk or volume: give it as a separate source")
 
 
 def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -> Found | None:
@@ -139,10 +139,12 @@ def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -
             raise DataDamaged(f"the image ends at byte {disk_size}, before this partition begins")
         # Linux has given its own partitions this type, too; ext4 leaves the first sector empty.
         if partition.holds == partition_table.VOLUME and not any(begin) and read(start + 0x438, 2) != b"\x53\xef":
-            raise DataDamaged("it should be a volume of Windows, and its first sector and the copy of that are empty")
+            raise DataDamaged(
+                "it is marked as a Windows volume, but its boot sector and the backup boot sector are empty"
+            )
         if partition.holds not in ("", partition_table.VOLUME):
             raise DataUnsupported(
-                f"it belongs to a {partition.holds} of Windows; ldmtool shows the volumes of dynamic disks"
+                f"it belongs to a Windows {partition.holds}; ldmtool shows the volumes of dynamic disks"
             )
     except DataError as error:
         return Found(name, start, size, error)
@@ -154,13 +156,15 @@ def _refuse_format(begin: bytes, path: str) -> None:
         if begin.startswith(mark, place):
             # Behind the whole name: it must not be that of another file, least of all the image's own.
             advice = command.format(image=shlex.quote(path), raw=shlex.quote(f"{path}.raw"))
-            raise DataUnsupported(f"it is {name}, and no raw image; make one, and name that: {advice}")
+            raise DataUnsupported(
+                f"it is {name}, not a raw image; convert it and use the result as the source: {advice}"
+            )
 
 
 def _refuse_encrypted(begin: bytes) -> None:
     for place, mark, advice in _ENCRYPTED:
         if begin.startswith(mark, place):
-            raise DataUnsupported(f"it is {advice}, and name the result")
+            raise DataUnsupported(f"it is {advice} and use the result as the source")
 
 
 def _size_of(descriptor: int) -> int:

@@ -89,7 +89,7 @@ class Writer:
         if existing is not None:
             draft.rename()
         elif not draft.link():
-            raise FileError(f"{path}: another process made it meanwhile; run again")
+            raise FileError(f"{path}: another process created it meanwhile; run again")
         os.fsync(draft.folder)
         return True
 
@@ -140,7 +140,7 @@ def _may_be(existing: dict, file: EncryptedFile) -> bool:
 
 
 def _explain_other_file(path: str) -> FileError:
-    return FileError(f"{path}: another file has this name, and stays: name another folder, or move it away")
+    return FileError(f"{path}: a different file with this name exists; choose another directory, or move the file away")
 
 
 def _is_same(draft: Draft, path: str) -> bool:

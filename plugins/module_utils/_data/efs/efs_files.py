@@ -115,9 +115,9 @@ def read(volume: Volume, number: int) -> list[EncryptedFile | Unreadable]:
         if entry.folder or (metadata is None and not any(item.flags & ENCRYPTED for item in contents)):
             return []
         if metadata is None:
-            raise DataDamaged("its EFS metadata is missing in the volume's table")
+            raise DataDamaged("its EFS metadata is missing from the master file table")
         if not contents or contents[0].name:
-            raise DataDamaged("its content is missing in the volume's table")
+            raise DataDamaged("its content is missing from the master file table")
         holders = tuple(efs_metadata.read_holders(volume.read(metadata, efs_metadata.LONGEST)))
         return [_read_stream(volume, entry, paths, holders, data) for data in contents]
     except DataError as error:
@@ -140,13 +140,15 @@ def _find_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
     if data.size and not file.is_encrypted and not data.name:
         return NotEncrypted("its content is not encrypted, although it has a key: copy it as it is")
     if data.value and file.is_encrypted:
-        return DataUnsupported("its content lies in the volume's table, where no encrypted content is known to be")
+        return DataUnsupported(
+            "its content is resident in the master file table, which is unsupported for encrypted files"
+        )
     if data.flags & COMPRESSED:
-        return DataUnsupported("it is compressed, and not encrypted: copy it as it is")
+        return DataUnsupported("it is compressed, not encrypted: copy it as it is")
     if data.size > max(volume.size, volume.available):
-        return DataDamaged("by its size it is larger than the volume")
+        return DataDamaged("its recorded size exceeds the size of the volume")
     if len(file.name.encode("utf-8", "replace")) > _LONGEST_PATH:
-        return DataUnsupported("its path is longer than this host's file systems take")
+        return DataUnsupported("its path is too long for this host's file systems")
     return None
 
 
@@ -166,9 +168,9 @@ class Room:
         holes = sum(length for place, length in extents if place is None)
         mapped = sum(length for place, length in extents if place is not None)
         if mapped > self._mapped:
-            return "by the volume's table, it lies where other files lie"
+            return "according to the master file table, it overlaps other files"
         if holes > self._holes:
-            return "it has more holes than any file; the volume may be crafted"
+            return "it has too many sparse ranges; the volume may be crafted"
         self._mapped, self._holes = self._mapped - mapped, self._holes - holes
         return ""
 

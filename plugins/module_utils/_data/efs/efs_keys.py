@@ -53,5 +53,5 @@ def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
         raise refusal
     if problem is not None and any(answer for answer, dummy, dummy_key in fitting):
         raise problem
-    names = in_short([str(holder) for holder in file.holders]) or "nobody whose entry can be read"
-    raise NoKeyForData(f"none of the keys opens it; it is for {names}")
+    names = in_short([str(holder) for holder in file.holders]) or "no recipient with a readable entry"
+    raise NoKeyForData(f"none of the keys decrypts it; it is encrypted to {names}")

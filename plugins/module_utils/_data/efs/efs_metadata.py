@@ -74,9 +74,7 @@ def read_holders(content: bytes) -> list[Holder]:
     """
     version, users, agents = _unpack("<I", content, 8)[0], *_unpack("<II", content, 64)
     if version > _NEWEST_VERSION:
-        raise DataUnsupported(
-            f"its EFS metadata has version {version}, as with elliptic keys, which is not read{_NEXT}"
-        )
+        raise DataUnsupported(f"its EFS metadata has the unsupported version {version}, as used with EC keys{_NEXT}")
     entries: list[Holder] = []
     for role, place in ((USER, users), (AGENT, agents)):
         if place:
@@ -97,8 +95,8 @@ def open_blob(blob: bytes) -> FileKey:
         if name and size == wanted and len(blob) >= 16 + size:
             return FileKey(name, blob[16 : 16 + size])
         if cipher in _OTHER_CIPHERS and len(blob) == 16 + size:
-            raise DataUnsupported(f"it is encrypted with {_OTHER_CIPHERS[cipher]}, which is not decrypted here{_NEXT}")
-    raise DataNotOpened("the key does not open it, or it was altered")
+            raise DataUnsupported(f"it is encrypted with {_OTHER_CIPHERS[cipher]}, which is unsupported{_NEXT}")
+    raise DataNotOpened("the key does not decrypt it, or it was altered")
 
 
 def _list(content: bytes, place: int, role: str) -> list[Holder]:

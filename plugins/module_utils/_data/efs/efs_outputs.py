@@ -101,7 +101,7 @@ class Made:
             if os.write(self._descriptor, line) != len(line):
                 raise FileError("the disk is full; free some space and run again")
         except OSError as error:
-            raise _folders.explain_error(error, "what is known of the outputs") from error
+            raise _folders.explain_error(error, "the state of the outputs") from error
 
 
 def _to_append(path: str) -> int:

@@ -50,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 
 #: Files that are handed to a process at once.
 _BATCH = 4
-_OF_ANOTHER = "the existing file was made from another state of the image"
+_OF_ANOTHER = "the existing file was decrypted from a different state of the image"
 
 
 @dataclass(frozen=True)
@@ -132,7 +132,7 @@ def recover(
                 yield outcome
     yield from _list_earlier_outputs(made, looked_at, source.dest)
     for name in wanted.missing():
-        detail = "there is no EFS file of this name, and no folder of this name with any"
+        detail = "there is no EFS file with this name, and no directory with this name that contains one"
         yield Outcome(Item(name, FAILED, NotEncrypted.__name__, detail))
 
 
@@ -140,7 +140,7 @@ def _list_earlier_outputs(made: efs_outputs.Made, looked_at: set[str], dest: str
     """What another state of the image gave, and this one does not."""
     for path in made.of_another():
         if path not in looked_at:
-            detail = f"{_OF_ANOTHER}; it is not among what was decrypted now; move it away, or name another folder"
+            detail = f"{_OF_ANOTHER} and was not decrypted in this run; move it away, or choose another directory"
             yield Outcome(Item(os.path.relpath(path, dest), FAILED, FileError.__name__, detail))
 
 

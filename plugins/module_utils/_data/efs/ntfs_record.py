@@ -109,7 +109,7 @@ def restore_blocks(record: bytes) -> bytes:
     for block in range(1, count):
         end = block * _BLOCK
         if record[end - 2 : end] != record[start : start + 2]:
-            raise FormatError("a record of the volume was written by halves")
+            raise FormatError("a record of the volume was only partly written")
         fixed[end - 2 : end] = record[start + 2 * block : start + 2 * block + 2]
     return bytes(fixed)
 

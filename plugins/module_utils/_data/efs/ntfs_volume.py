@@ -62,9 +62,9 @@ class Volume:
         (per_record,) = struct.unpack_from("<b", boot, 0x40)
         self._record_size = per_record * self.cluster if per_record > 0 else 1 << min(-per_record, 16)
         if sector not in (512, 1024, 2048, 4096) or not 512 <= self.cluster <= 1 << 21:
-            raise FormatError("the boot sector of the volume is damaged: it gives no possible cluster size")
+            raise FormatError("the boot sector of the volume is damaged: invalid cluster size")
         if self._record_size not in (1024, 2048, 4096):
-            raise FormatError("the boot sector of the volume is damaged: it gives no possible record size")
+            raise FormatError("the boot sector of the volume is damaged: invalid record size")
         #: As the volume says; a truncated image is smaller.
         self.size = sectors * sector
         self._folders: dict[int, tuple[int, str] | None] = {}
@@ -85,7 +85,7 @@ class Volume:
             boot = self.at(place, _BOOT) if 0 <= place <= self.available - _BOOT else b""
             if disk_image.is_ntfs(boot):
                 return boot
-        raise FormatError("it is no NTFS volume")
+        raise FormatError("it is not an NTFS volume")
 
     def _use_table(self, table: Attribute) -> None:
         """Keep where the pieces of the table are: (place in it, place in the image or None, length)."""
@@ -101,9 +101,9 @@ class Volume:
     def _find_own_data(self, attributes: tuple[Attribute, ...]) -> Attribute:
         data = next((attribute for attribute in attributes if attribute.kind == DATA and not attribute.name), None)
         if data is None or data.value is not None or data.size > max(self.available, self.size):
-            raise FormatError("the master file table is damaged: its first record does not say where it is")
+            raise FormatError("the master file table is damaged: its first record does not give its location")
         if any(run.start is None for run in data.runs):
-            raise FormatError("the master file table is damaged: by its first record it has holes")
+            raise FormatError("the master file table is damaged: its first record marks it as sparse")
         self.mapped(data)
         return data
 
@@ -118,7 +118,7 @@ class Volume:
             if run.start is not None:
                 size += max(0, min(run.count * self.cluster, self.available - run.start * self.cluster))
             if size > self.available:
-                raise FormatError("it is damaged: by the volume's table, parts of the image are in it several times")
+                raise FormatError("it is damaged: its data runs overlap")
         return size
 
     # --- reading ---------------------------------------------------------------------------------------------------
@@ -130,7 +130,7 @@ class Volume:
             FormatError: it is larger, or a part of it is missing.
         """
         if attribute.size > limit:
-            raise FormatError(f"an attribute of {attribute.size} bytes is larger than any of its kind")
+            raise FormatError(f"an attribute of {attribute.size} bytes is too large for its type")
         if attribute.value is not None:
             return attribute.value
         return b"".join(self.stream(attribute))
@@ -161,7 +161,7 @@ class Volume:
                 yield None if run.start is None else run.start * self.cluster, length
                 left -= length
         if left > 0:
-            raise FormatError("it is damaged: the volume does not say where all of it is")
+            raise FormatError("it is damaged: its data runs are incomplete")
 
     def at(self, place: int, size: int) -> bytes:
         """Bytes of the image.
@@ -174,7 +174,7 @@ class Volume:
         except (OSError, OverflowError, ValueError) as error:
             raise FormatError(f"the volume cannot be read at byte {place}") from error
         if len(content) != size:
-            raise FormatError(f"the image ends at byte {self.available}, before what is asked for")
+            raise FormatError(f"the image ends at byte {self.available}, before the requested data")
         return content
 
     # --- records ---------------------------------------------------------------------------------------------------
@@ -209,12 +209,12 @@ class Volume:
         base = self._record(number)
         in_use, folder, owner = ntfs_record.read_header(base)
         if not in_use or owner:
-            raise FormatError(f"record {number} of the volume is no file")
+            raise FormatError(f"record {number} of the volume is not a file")
         pieces = ntfs_record.read_pieces(base)
         for extension in self._find_further(pieces, number):
             self._left -= 1
             if self._left < 0:
-                raise FormatError("the records of the volume refer to each other more often than is possible")
+                raise FormatError("the records of the volume have too many references to each other")
             record = self._record(extension)
             if ntfs_record.read_header(record)[2] == number:
                 pieces += ntfs_record.read_pieces(record)
@@ -229,7 +229,7 @@ class Volume:
         attribute = ntfs_record.join(pieces)[0]
         self._lists_left -= attribute.size
         if self._lists_left < 0:
-            raise FormatError("the lists of attributes of the volume are larger than the volume")
+            raise FormatError("the attribute lists of the volume are larger than the volume")
         return ntfs_record.list_further_records(self.read(attribute, _LONGEST_LIST), number)
 
     def find_encrypted(self, trace: bytes) -> Iterator[int]:

@@ -41,8 +41,8 @@ _HOLDS: dict[int | bytes, str] = {
     bytes.fromhex("8faf5ce780f6ee4cafa3b001e56efc2d"): "storage space",
 }
 _REMEDY = (
-    "if it is known from elsewhere where a partition is, name the device that losetup --find --show --read-only "
-    "--offset BYTES --sizelimit BYTES makes of it"
+    "if you know a partition's offset and size, use the device that losetup --find --show --read-only --offset BYTES "
+    "--sizelimit BYTES creates as the source"
 )
 
 #: Bytes of the disk: place and size; fewer at its end.
@@ -140,7 +140,7 @@ def _list_logical(read: Read, sector: int, start: int, lowest: int) -> Iterator[
         if next_kind not in _EXTENDED or not next_size:
             return
         table = start + following
-    raise FormatError(f"the disk's logical partitions go round in circles, or are more than {_MOST}; {_REMEDY}")
+    raise FormatError(f"the disk's logical partitions form a loop, or there are more than {_MOST}; {_REMEDY}")
 
 
 # --- GPT --------------------------------------------------------------------------------------------------------------
@@ -160,7 +160,7 @@ def _find_gpt(read: Read, disk_size: int) -> tuple[int, bytes, int]:
             entries = read(at * sector, count * entry)
             if entry >= 128 and zlib.crc32(entries) == entries_checksum:
                 return sector, entries, entry
-    raise FormatError(f"the disk's partition table (GPT) is damaged, and so is its copy at the end; {_REMEDY}")
+    raise FormatError(f"the disk's partition table (GPT) and its backup are damaged; {_REMEDY}")
 
 
 def _list_gpt(sector: int, entries: bytes, entry: int) -> Iterator[Partition]:

@@ -49,15 +49,15 @@ _PGP = re.compile(
 _PGP_IN_BASE64 = (b"h", b"w", b"j")
 _DBOX = re.compile(rb"2 M[0-9a-f]+ C[0-9a-f]+\n\x01\x02N")
 _OTHERS = {
-    OUTLOOK_FOLDER: "it is a data file of Outlook (.pst) inside of something else: save it as a file of its own, and "
-    "name that",
-    ARCHIVE: "it is an archive (.zip) with something encrypted in it: save it as a file of its own, and name that",
-    RIGHTS_MANAGED: "it is protected by Microsoft's rights management (.rpmsg), whose keys the tenant has: an "
-    "administrator of Microsoft 365 exports such mails decrypted (eDiscovery)",
+    OUTLOOK_FOLDER: "it is an Outlook data file (.pst) inside another file: save it separately and use that file as "
+    "the source",
+    ARCHIVE: "it is an archive (.zip) with encrypted content: save it separately and use that file as the source",
+    RIGHTS_MANAGED: "it is protected by Microsoft's rights management (.rpmsg), whose keys belong to the tenant: a "
+    "Microsoft 365 administrator can export such messages decrypted (eDiscovery)",
     OPENPGP: "it is encrypted with OpenPGP: save the encrypted part (often encrypted.asc) as a file, and decrypt that "
     "with gpg --decrypt, which needs the owner's OpenPGP key",
-    DOVECOT: "it is a file of Dovecot's own format (dbox), which is not read: make a Maildir of the mailbox with "
-    "doveadm backup -u USER maildir:/a/new/folder:LAYOUT=fs, and name that",
+    DOVECOT: "it is in Dovecot's dbox format, which is unsupported: convert the mailbox with doveadm backup -u USER "
+    "maildir:/a/new/folder:LAYOUT=fs and use that Maildir as the source",
 }
 _CLASS, _DATA = 0x00078008, 0x0006800F
 #: Seconds for one message.
@@ -118,9 +118,8 @@ def _convert_outlook(content: bytes) -> bytes:
     program = optional_programs.find(optional_programs.MSGCONVERT)
     if program is None:
         raise DataUnsupported(
-            "it is a message of Outlook (.msg) with something encrypted in it, for which the program msgconvert is "
-            "needed: install it (Debian's packages libemail-outlook-message-perl and libemail-address-perl), and run "
-            "again"
+            "it is an Outlook message (.msg) with encrypted content, which requires the program msgconvert: install "
+            "it (Debian's packages libemail-outlook-message-perl and libemail-address-perl) and run again"
         )
     with _memory_file.opened(content) as file:
         command = [program, "--outfile", "-", f"/proc/self/fd/{file.fileno()}"]
@@ -128,7 +127,7 @@ def _convert_outlook(content: bytes) -> bytes:
         try:
             mail = subprocess.run(command, check=True, **options).stdout  # noqa: S603
         except subprocess.SubprocessError as error:
-            raise DataDamaged("it is a message of Outlook (.msg), and msgconvert cannot read it") from error
+            raise DataDamaged("it is an Outlook message (.msg) that msgconvert cannot read") from error
     return bytes(mail)
 
 
@@ -138,8 +137,8 @@ def _read_tnef(content: bytes) -> bytes:
     is_mail = any(name == _CLASS and b"SMIME" in value.upper() for name, value in attributes)
     if len(attached) != 1 or not is_mail:
         raise DataUnsupported(
-            "it is a winmail.dat (TNEF) with something encrypted among other things: take it apart with the program "
-            "tnef (Debian's package of that name), and name what comes out"
+            "it is a winmail.dat (TNEF) with both encrypted and other content: unpack it with the program tnef "
+            "(Debian's package of that name) and use the result as the source"
         )
     return attached[0]
 
@@ -150,6 +149,6 @@ def _walk_tnef(content: bytes) -> Iterator[tuple[int, bytes]]:
     while place + 9 <= len(content):
         name, size = struct.unpack_from("<II", content, place + 1)
         if place + 11 + size > len(content):
-            raise DataDamaged("the winmail.dat (TNEF) is cut off")
+            raise DataDamaged("the winmail.dat (TNEF) is truncated")
         yield name, content[place + 9 : place + 9 + size]
         place += 11 + size

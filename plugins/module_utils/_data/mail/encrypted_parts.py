@@ -58,8 +58,8 @@ def classify(data: bytes, end: int, entity: mime.Entity) -> str:
         return MAIL
     if entity.kind == b"message/partial":
         raise DataUnsupported(
-            "it is one piece of a mail that was sent in several: save all of them, join them in their order with "
-            "sed -s '1,/^\\r*$/d' 1.eml 2.eml >whole.eml, and name that"
+            "it is one part of a split message: save all parts, join them in order with sed -s '1,/^\\r*$/d' 1.eml "
+            "2.eml >whole.eml, and use the result as the source"
         )
     first = _NOT_SPACE.search(data, entity.body, end)
     if first is not None and containers.may_begin(data, first.start(), b"64" in entity.header):
@@ -90,9 +90,7 @@ def require_plain_text(body: bytes, encoding: bytes) -> None:
     if encoding != b"base64" or not mime.is_text(mime.decode_leniently(body[:_LOOKED_AT], encoding)):
         return
     if encrypted_marks.count_encrypted(mime.decode_leniently(body, encoding)):
-        raise DataUnsupported(
-            "an attachment has something encrypted in it: save it as a file of its own, and name that"
-        )
+        raise DataUnsupported("an attachment has encrypted content: save it separately and use that file as the source")
 
 
 def is_message(content: bytes) -> bool:

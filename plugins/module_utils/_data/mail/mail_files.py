@@ -63,7 +63,7 @@ def _recover(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> Mai
     if kind in compression.KINDS and not is_compressed:
         plain, is_whole = compression.decompress(kind, data, LARGEST)
         if not is_whole:
-            raise DataTooLarge(f"the mail has more than {LARGEST >> 20} MiB and was not looked at")
+            raise DataTooLarge(f"the message is larger than {LARGEST >> 20} MiB and was not examined")
         mail = _recover(plain, keys, is_compressed=True)
         mail.content = None if mail.content is None else compression.compress(kind, mail.content)
         return mail

@@ -16,7 +16,7 @@ def describe_large(name: str, most: int, is_encrypted: bool, offset: int = -1) -
     """A mail that is too large to be taken apart, and is copied; ``most`` is the size up to which none is."""
     if not is_encrypted:
         return Item(name, KEPT, offset=offset)
-    detail = f"the mail has more than {most >> 20} MiB, and something in it is encrypted"
+    detail = f"the message is larger than {most >> 20} MiB and has encrypted content"
     return Item(name, FAILED, "DataTooLarge", detail, offset=offset)
 
 
@@ -49,5 +49,5 @@ class Mail:
         """As an item of a source."""
         reason, detail = (type(self.error).__name__, str(self.error)) if self.error else ("", "")
         if len(self.errors) > 1:
-            detail += f" (and {len(self.errors) - 1} more parts of the mail that were not decrypted)"
+            detail += f" (and {len(self.errors) - 1} more parts of the message that were not decrypted)"
         return Item(name, self.status, reason, detail, self.key_ids, self.message_id, offset, self.signers)

@@ -194,7 +194,7 @@ def _copy_large(job: _Job, mail: Mail) -> tuple[Item, bool, int]:
             if any(whole.is_at(os.path.join(job.dest, place)) for place in places):
                 return item, False, mail.size
             if places and not job.earlier.may_be_another(mail.base, mail.path, places):
-                raise FileError(f"{path}: it exists and holds something else; name another place, or move it away")
+                raise FileError(f"{path}: it exists with different content; choose another path, or move it away")
             if job.check_mode:
                 return item, True, mail.size
             with streamed_output.written(path) as copy:

@@ -96,7 +96,7 @@ def take_fingerprint(path: str) -> dict:
 def folders_of(path: str, below: str = "", depth: int = 0) -> Iterator[str]:
     """Folders with mails, as paths below the Maildir; "" is the Maildir itself."""
     if depth > _DEEPEST:
-        raise FileError(f"{path}: its folders are nested deeper than those of a Maildir")
+        raise FileError(f"{path}: its folders are nested too deeply for a Maildir")
     with _listed(os.path.join(path, below)) as entries:
         names = sorted(entry.name for entry in entries if entry.is_dir(follow_symlinks=False))
     if any(part in names for part in MAILS):

@@ -48,7 +48,7 @@ def _decode(body: bytes, encoding: bytes) -> bytes:
         content = mime.decode_leniently(body, encoding)
         if content[:1] == b"\x30" and _measure(content) < len(content):
             return content
-        raise DataDamaged("the base64 of the message is cut off or altered") from error
+        raise DataDamaged("the message's base64 is truncated or altered") from error
 
 
 def _measure(message: Any) -> int:

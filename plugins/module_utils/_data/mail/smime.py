@@ -146,7 +146,7 @@ class _Work:
         """The part with everything decrypted; None when nothing in it was."""
         self._parts += 1
         if part.depth > _DEEPEST or self._parts > _MOST_PARTS:
-            raise DataTooLarge("the mail is nested deeper, or has more parts, than any; not all of it was looked at")
+            raise DataTooLarge("the message is nested too deeply or has too many parts, and was only partly examined")
         try:
             if part.entity.kind.startswith(b"multipart/"):
                 return self._decrypt_composite(self._decrypt_multipart, part)
@@ -175,7 +175,7 @@ class _Work:
             return result
         self._to_decode -= part.end - part.entity.body
         if self._to_decode < 0:
-            raise DataTooLarge("what is encoded in the mail again and again is larger than any mail")
+            raise DataTooLarge("the nested encoded content of the message exceeds the size limit")
         content = mime.decode_leniently(part.body, encoding)
         result = walk(_Part(content, 0, len(content), part.entity._replace(header=b"", body=0), part.depth))
         if result is None or part.entity.kind == b"multipart/signed":  # 2
@@ -226,7 +226,7 @@ class _Work:
             return None
         self._layers += 1
         if self._layers > _MOST_LAYERS:
-            raise DataTooLarge("the mail is encrypted in more layers than any")
+            raise DataTooLarge("the message has too many layers of encryption")
         opened = messages.decrypt(message, self._keys, decrypted_entity.read_content, info)
         self._count(opened.content)
         content, entity = opened.made
@@ -275,15 +275,15 @@ class _Work:
                 return part.header + (mime.encode(packed, encoding, b"\n") if encoding in _ENCODED else packed)
         if encrypted_marks.count_encrypted(plain):
             raise DataUnsupported(
-                f"an attachment is compressed ({kind}), and something in it is encrypted: decompress it, and name what "
-                "comes out"
+                f"a compressed attachment ({kind}) has encrypted content: decompress it and use the result as the "
+                "source"
             )
         return None
 
     def _count(self, content: bytes) -> None:
         self._decrypted += len(content)
         if self._decrypted > _MOST_DECRYPTED:
-            raise DataTooLarge("what is encrypted in the mail is larger than any mail")
+            raise DataTooLarge("the encrypted content of the message exceeds the size limit")
 
 
 def _find_others(part: _Part, boundary: bytes, taken: int) -> list[bytes]:

@@ -66,19 +66,19 @@ def count_encrypted(file: int, size: int) -> int:
     """
     begin = os.pread(file, _HEADER, 0)
     if len(begin) < _HEADER:
-        raise DataDamaged("the data file of Outlook is cut off")
+        raise DataDamaged("the Outlook data file is truncated")
     version = int.from_bytes(begin[10:12], "little")
     layout = _LAYOUTS.get(version)
     writing = begin[layout.writing] if layout else None
     if layout is None or writing not in (_AS_IT_IS, _PERMUTED):
         raise DataUnsupported(
-            "it is a data file of Outlook in a form that is not read (an unknown version, or Outlook's \"high "
-            'encryption"): copy its folders into a new data file with Outlook, and name that'
+            "it is an Outlook data file in an unsupported format (an unknown version, or Outlook's \"high "
+            'encryption"): copy its folders into a new data file with Outlook and use that file as the source'
         )
     try:
         return encrypted_marks.count_in_pieces(_read_pieces(file, size, layout, writing, version == _COMPRESSED))
     except (struct.error, zlib.error, OverflowError) as error:
-        raise DataDamaged("the data file of Outlook is cut off or altered") from error
+        raise DataDamaged("the Outlook data file is truncated or altered") from error
 
 
 def _read_pieces(file: int, size: int, layout: _Layout, writing: int, may_be_compressed: bool) -> Iterator[bytes]:
@@ -87,7 +87,7 @@ def _read_pieces(file: int, size: int, layout: _Layout, writing: int, may_be_com
     for place, length, whole in _find_blocks(file, size, layout):
         read += length
         if read > size:
-            raise DataDamaged("the data file of Outlook has blocks that lie over others")
+            raise DataDamaged("the Outlook data file has overlapping blocks")
         block = os.pread(file, length, place)
         if may_be_compressed and whole > length:
             block = zlib.decompressobj().decompress(block, whole)
@@ -112,10 +112,10 @@ def _find_blocks(file: int, size: int, layout: _Layout) -> Iterator[tuple[int, i
         page = os.pread(file, layout.page, pages.pop())
         seen += 1
         if seen > size // layout.page:
-            raise DataDamaged("the data file of Outlook has a tree of blocks that does not end")
+            raise DataDamaged("the block tree of the Outlook data file does not end")
         count, _most, row_size, level = struct.unpack_from(layout.counts, page, layout.about)
         if count * row_size > layout.about:
-            raise DataDamaged("the data file of Outlook has a damaged tree of blocks")
+            raise DataDamaged("the block tree of the Outlook data file is damaged")
         rows = [struct.unpack_from(layout.branch if level else layout.leaf, page, n * row_size) for n in range(count)]
         if level:
             pages += [row[-1] for row in reversed(rows)]

@@ -53,8 +53,8 @@ def unpack(content: Any, beside: str | None) -> Iterator[unpacked.Unpacked | Non
     program = optional_programs.find(optional_programs.READPST)
     if program is None:
         raise DataUnsupported(
-            "it is a data file of Outlook with something encrypted in it, for which the program readpst is needed: "
-            "install the package pst-utils, and run again"
+            "it is an Outlook data file with encrypted content, which requires the program readpst: install the "
+            "package pst-utils and run again"
         )
     with unpacked.hidden_folder(beside) as folder:
         _run(program, file, size, folder)
@@ -67,8 +67,8 @@ def unpack(content: Any, beside: str | None) -> Iterator[unpacked.Unpacked | Non
 def _explain_missing(count: int) -> DataUnsupported:
     """What is to be reported when encrypted messages are not among the mails."""
     return DataUnsupported(
-        f"readpst leaves out {count} encrypted message{'s' * (count > 1)} that the data file has, since it is damaged "
-        "there, or has them where no folder shows them: open it in Outlook, with the owner's key in Windows"
+        f"readpst skipped {count} encrypted message{'s' * (count > 1)} in damaged parts of the data file or outside "
+        "any folder: open the file in Outlook, with the owner's key in Windows"
     )
 
 
@@ -82,7 +82,7 @@ def _run(program: str, file: int, size: int, folder: str) -> None:
     try:
         subprocess.run(command, pass_fds=[file], capture_output=True, timeout=patience, check=False)  # noqa: S603
     except subprocess.TimeoutExpired as error:
-        raise DataDamaged("it is a data file of Outlook, and readpst does not come to an end with it") from error
+        raise DataDamaged("it is an Outlook data file that readpst did not finish reading") from error
     unpacked.require_space(folder)
 
 

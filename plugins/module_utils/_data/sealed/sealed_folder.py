@@ -96,13 +96,13 @@ def check_free(folder: str, dests: Iterable[str]) -> None:
     except FileNotFoundError:
         return
     if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) & 0o077 or status.st_uid != os.geteuid():
-        raise FileError(f"{folder}: it must be a folder of this user's, with mode 0700, or not be there yet")
+        raise FileError(f"{folder}: it must not exist yet, or be a directory that this user owns, with mode 0700")
     expected = [os.path.normpath(dest) for dest in dests]
     own = {os.path.join(folder, name) for name in (OUTPUTS, SOURCES, SUMMARY)}
     for path, dummy in walk(folder):
         inside = any(path == dest or path.startswith(dest + "/") for dest in expected)
         if not inside and path not in own and not is_leftover(os.path.basename(path)):
-            raise FileError(f"{path}: it is not of this case, and would be signed as if it were; move it away")
+            raise FileError(f"{path}: it does not belong to this case, but would be signed with it; move it away")
 
 
 def seal(folder: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> str:
@@ -179,14 +179,14 @@ def _find_problems(folder: str, summary: dict) -> Iterator[str]:
             reported += 1
             yield f"{show(name)}: {problem}"
     for name in sorted(expected)[: _MOST_REPORTED - reported]:
-        yield f"{show(name)}: it is gone"
+        yield f"{show(name)}: it is missing"
 
 
 def _problem_of(path: str, status: os.stat_result, wanted: str | None) -> str:
     if wanted is None:
-        return "it was not there when the folder was sealed"
+        return "it was added after the directory was sealed"
     if not stat.S_ISREG(status.st_mode) or digest_of(path) != wanted:
-        return "its content is not what was sealed"
+        return "its content changed after it was sealed"
     return "" if stat.S_IMODE(status.st_mode) == 0o400 else "its mode is not 0400"
 
 
@@ -199,9 +199,11 @@ def _make_read_only(folder: str) -> None:
                 os.chmod(os.path.join(parent, name), 0o700)
     for path, status in walk(folder):
         if not stat.S_ISREG(status.st_mode):
-            raise FileError(f"{path}: it is no regular file, so it cannot be sealed; move it away")
+            raise FileError(f"{path}: it is not a regular file, so it cannot be sealed; move it away")
         if is_leftover(os.path.basename(path)):
-            raise FileError(f"{path}: another process writes there; end it, or move the file away, and run again")
+            raise FileError(
+                f"{path}: another process is writing to it; stop that process or move the file away, and run again"
+            )
         if stat.S_IMODE(status.st_mode) != 0o400:
             os.chmod(path, 0o400)
 

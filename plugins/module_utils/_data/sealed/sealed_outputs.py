@@ -41,8 +41,8 @@ def require_made(folder: str, made: Iterable[Made], reports: Iterable[str]) -> N
             fits[dest] = _fits(outputs.get(dest))
         if not fits[dest](path):
             raise FileError(
-                f"{path}: it is no output of this work, or not as this work left it, and would be signed as if it "
-                "were; move it away and run again"
+                f"{path}: it was not written by this recovery or has changed since, but would be signed with the "
+                "outputs; move it away and run again"
             )
 
 

@@ -28,7 +28,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_WRONG = "the passphrase does not open the key, or the file is damaged"
+_WRONG = "the passphrase does not decrypt the key, or the file is damaged"
 
 
 class TypeHidden(FormatError):
@@ -76,7 +76,7 @@ def open_by_library(load: str, data: bytes, passphrase: str | None) -> pkcs8.Pri
     except UnsupportedAlgorithm as error:
         if load == "load_ssh_private_key" and passphrase is not None:
             raise FormatError(
-                "it is in OpenSSH's format, with a passphrase: install Python's bcrypt on this host, or remove the "
+                "it is a passphrase-protected OpenSSH key: install Python's bcrypt on this host, or remove the "
                 "passphrase (ssh-keygen -p)"
             ) from error
         raise
@@ -89,8 +89,8 @@ def _open_unknown(data: bytes, passphrase: str, scheme: str) -> pkcs8.PrivateKey
         return _open_old(data, passphrase)
     except (WrongPassphrase, UnsupportedAlgorithm) as error:
         raise FormatError(
-            f"it is encrypted with {scheme}, and this host's cryptography does not know that, or the passphrase is "
-            "wrong; encrypt it anew with openssl pkcs8 -topk8 -v2 aes256"
+            f"it is encrypted with {scheme}; either this host's cryptography library does not support that, or the "
+            "passphrase is wrong. Re-encrypt it with openssl pkcs8 -topk8 -v2 aes256"
         ) from error
 
 
@@ -105,8 +105,8 @@ def _open_old(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
     info = open_by_library("load_der_private_key", data, passphrase)
     if info.kind == identity.RSA:
         raise TypeHidden(
-            "it is encrypted in an outdated way that hides whether the key may only sign; encrypt it anew with "
-            "openssl pkcs8 -topk8, or install pycryptodomex (role keyops.lifecycle.prepare)"
+            "it is encrypted with a legacy cipher, so its key usage cannot be checked; re-encrypt it with openssl "
+            "pkcs8 -topk8, or install pycryptodomex (role keyops.lifecycle.prepare)"
         )
     return info
 

@@ -72,7 +72,7 @@ class _Reader:
         start = self._place
         self._place += size
         if self._place > len(self._data):
-            raise FormatError("the keystore is cut off")
+            raise FormatError("the keystore is truncated")
         return self._data[start : self._place]
 
     def number(self, size: int) -> int:

@@ -70,7 +70,7 @@ def read_public_key(blob: bytes) -> bytes:
         return identity.encode_ec_public_key(_CURVES[kind], point)
     if kind == b"ssh-dss":
         return _read_dsa(first, rest)
-    raise FormatError("the type of the SSH key is not known")
+    raise FormatError("the SSH key type is unknown")
 
 
 def _read_dsa(prime: bytes, rest: bytes) -> bytes:
@@ -92,5 +92,5 @@ def _read_header(content: bytes) -> tuple[bytes, bytes]:
 def _read_string(data: bytes) -> tuple[bytes, bytes]:
     size = int.from_bytes(data[:4], "big")
     if len(data) < 4 + size or len(data) < 4:
-        raise FormatError("the SSH key is cut off")
+        raise FormatError("the SSH key is truncated")
     return data[4 : 4 + size], data[4 + size :]

@@ -115,14 +115,14 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
 
 def _decrypt_cbc(algorithm: Any, start: bytes, encrypted: bytes) -> bytes:
     if len(start) * 8 != algorithm.block_size:
-        raise FormatError("the encrypted key's initialisation vector has a wrong size")
+        raise FormatError("the encrypted key's initialisation vector has the wrong size")
     decryptor = Cipher(algorithm, modes.CBC(start)).decryptor()
     unpadder = padding.PKCS7(algorithm.block_size).unpadder()
     try:
         padded = decryptor.update(encrypted) + decryptor.finalize()
         return unpadder.update(padded) + unpadder.finalize()
     except ValueError as error:
-        raise WrongPassphrase("the passphrase does not open the key, or the file is damaged") from error
+        raise WrongPassphrase("the passphrase does not decrypt the key, or the file is damaged") from error
 
 
 def _derive(derivation: der.Element, size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
@@ -141,7 +141,7 @@ def _read_pbkdf2(fields: list[der.Element], size: int, most_iterations: int) -> 
     salt, iterations = fields[0].expect(der.OCTET_STRING).body, fields[1].integer()
     rest = fields[2:]
     if rest and rest[0].tag == der.INTEGER and rest.pop(0).integer() != size:
-        raise FormatError("the size of the derived key is not the cipher's")
+        raise FormatError("the size of the derived key does not match the cipher")
     prf = der.read_dotted(rest[0].expect(der.SEQUENCE).children()[0]) if rest else "1.2.840.113549.2.7"
     if prf not in _HASHES:
         raise UnknownScheme(f"the key derivation PBKDF2 with {prf}")

@@ -78,7 +78,7 @@ def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] =
     reader = _Reader(passphrase, go_on)
     kind, content = _read_content(fields[1])
     if kind != _DATA:
-        raise FormatError("the PKCS#12 file is protected by a certificate, which is not read")
+        raise FormatError("the PKCS#12 file is protected by a certificate, which is unsupported")
     for part in der.read_sequence(ber.to_der(_read_octets(content))):
         reader.read_part(part)
     return Contents(
@@ -145,7 +145,7 @@ class _Reader:
         for bag in der.read_sequence(ber.to_der(data)):
             self._left -= 1
             if depth > _DEEPEST or self._left < 0:
-                raise FormatError("the PKCS#12 file holds more than any such file")
+                raise FormatError("the PKCS#12 file has too many entries")
             kind, value = _read_content(bag)
             attributes = _read_attributes(bag)
             if kind in (_KEY, _SHROUDED):

@@ -52,7 +52,7 @@ def decrypt(kind: str, parameters: der.Element, encrypted: bytes, passphrase: st
             content = decrypted if cipher == "rc4" else _remove_padding(decrypted)
             der.read_sequence(ber.to_der(content))
             return content
-    raise WrongPassphrase("the passphrase does not open it, or the file is damaged")
+    raise WrongPassphrase("the passphrase does not decrypt it, or the file is damaged")
 
 
 def _run_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypted: bytes) -> bytes:

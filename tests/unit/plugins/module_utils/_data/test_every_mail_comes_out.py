@@ -184,6 +184,6 @@ def test_the_archive_of_a_leaver(owner: Person, post: Post, tmp_path: Path) -> N
     nameless = sum(mail.status == "kept" for mail in shares["getmail"])  # their own header is a text for all programs
     assert len({line["message_id"] for line in reported if "message_id" in line}) == count - nameless
     screen = (tmp_path / "overview.txt").read_text().splitlines()[:24]
-    assert screen[0] == "4,951 of 5,001 mails and files can be read:"
+    assert screen[0] == "4,951 of 5,001 messages and files can be read:"
     assert "50 cannot be read." in screen
     assert any("-> Look for an older or a newer key of the owner" in line for line in screen)

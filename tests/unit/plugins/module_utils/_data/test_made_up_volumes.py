@@ -88,8 +88,8 @@ def clusters(count: int, start: int | None = None) -> bytes:
 @pytest.mark.parametrize(
     ("runs", "words"),
     [
-        ([clusters(1, 4), clusters(1 << 37)], "holes"),
-        ([clusters(12, 4), clusters(12, 0)], "several times"),
+        ([clusters(1, 4), clusters(1 << 37)], "sparse"),
+        ([clusters(12, 4), clusters(12, 0)], "runs overlap"),
         ([clusters(1, 4), clusters(1 << 37, 1)], ""),
     ],
 )
@@ -126,9 +126,9 @@ def test_made_up_files_fill_no_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert {
         name: outcome.item.detail.split(";")[0] for name, outcome in outcomes.items() if outcome.item.status == FAILED
     } == {
-        "a": "it has more holes than any file",
-        "b": "it is damaged: by the volume's table, parts of the image are in it several times",
-        "e": "by the volume's table, it lies where other files lie",
+        "a": "it has too many sparse ranges",
+        "b": "it is damaged: its data runs overlap",
+        "e": "according to the master file table, it overlaps other files",
     }
     made = {path.name: path.stat() for path in (tmp_path / "out").iterdir()}
     assert {name: state.st_size for name, state in made.items()} == {"c": 1 << 33, "d": 12 * 4096, "f": 3 * 4096 - 100}
@@ -143,7 +143,7 @@ def test_lists_of_attributes_are_not_read_for_ever(tmp_path: Path) -> None:
     image = made_up(tmp_path / "image", 5 * 4096, [clusters(5, 4)], *[(4096, [clusters(1, 4)])] * 19, lists=lists)
     details = [outcome.item.detail for outcome in run(image, tmp_path / "out").values()]
     assert len(details) == 19
-    assert 10 <= details.count("the lists of attributes of the volume are larger than the volume") < 19
+    assert 10 <= details.count("the attribute lists of the volume are larger than the volume") < 19
 
 
 def test_hostile_names_stay_in_the_folder(tmp_path: Path) -> None:

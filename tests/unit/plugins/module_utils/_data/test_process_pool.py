@@ -69,7 +69,7 @@ def test_errors_and_dead_processes_end_the_work() -> None:
         results.extend(process_pool.work_in_order(refused, range(50), 2))
     with pytest.raises(_errors.HostError, match=r"ZeroDivisionError at test_process_pool\.py"):
         results.extend(process_pool.work_in_order(lambda task: task // (task - 5), range(50), 2))
-    with pytest.raises(_errors.HostError, match="ended unexpectedly"):
+    with pytest.raises(_errors.HostError, match="exited unexpectedly"):
         results.extend(process_pool.work_in_order(killed, range(50), 2))
     assert children() == before
 

@@ -201,7 +201,7 @@ def test_exclusions(workshop) -> None:
 
 def test_the_kernels_own_file_systems_are_not_entered() -> None:
     answer = quick(Path("/proc"), Path("/sys/kernel"), one_file_system=False)
-    assert answer["searched"]["files"] == 0 and "it is the kernel's" in problems(answer)
+    assert answer["searched"]["files"] == 0 and "it is a kernel file system" in problems(answer)
 
 
 def test_time_is_up(workshop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -95,7 +95,7 @@ CAUSES = {
     "dashes in Windows's encoding": (lambda text: text.replace(b"-----", b"\x96\x96-"), "hyphens"),
     "no first and last line": (lambda text: b"".join(text.splitlines(True)[1:-1]), "first and last line"),
     "four hyphens": (lambda text: text.replace(b"-----", b"----"), "five hyphens"),
-    "no last line": (lambda text: b"".join(text.splitlines(True)[:-1]), "cut off"),
+    "no last line": (lambda text: b"".join(text.splitlines(True)[:-1]), "truncated"),
     "quoted in a mail": (lambda text: re.sub(rb"(?m)^", b"> ", text), "quoted"),
     "strings of a program": (lambda text: re.sub(rb"(?m)^(.*)$", rb'"\1"', text), "quotation marks"),
     "shortened": (lambda text: text[:90] + b"..." + text[-90:], "left out"),

@@ -124,7 +124,7 @@ def test_nobody_counts_twice(options: Options, workshop: Any) -> None:
     _refused([options.with_agent(name="agent 1")], "'admins'", "'agent 1'")
     _refused([options.with_agent(encryption_certificate=first[0])], "'agent 1' and 'agent 2'", "encryption key")
     _refused([options.with_agent(signing_certificate=first[1])], "'agent 1' and 'agent 2'", "signing key")
-    _refused([options.with_agent(signing_certificate=second[0])], "'agent 2'", "two keys")
+    _refused([options.with_agent(signing_certificate=second[0])], "'agent 2'", "a separate key")
     _refused([options.with_agent(signing_certificate=first[0])], "'agent 1'", "'agent 2'")
 
 
@@ -223,7 +223,7 @@ def test_a_wrapping_certificate_is_kept(options: Options, workshop: Any) -> None
     wrapping = workshop.make("rsa", "keyUsage=critical,keyEncipherment")
     (group,) = parse_groups([options.with_agent(wrapping_certificate=wrapping.pem)], 2, NOW)
     assert [agent.wrapping_certificate for agent in group.agents] == [b"", wrapping.certificate, b""]
-    with pytest.raises(RecoveryGroupError, match="'agent 1', 'agent 3' lacks"):
+    with pytest.raises(RecoveryGroupError, match="missing for 'agent 1', 'agent 3';"):
         require_wrapping((group,))
 
 
@@ -244,4 +244,4 @@ def test_a_wrapping_key_is_for_nothing_else(options: Options, workshop: Any) -> 
     taken = options.with_agent(encryption_certificate=same.pem, wrapping_certificate=same.pem)
     _refused([taken], "agent 2", "wrapping key")
     shared = options.group(agents=[{**agent, "wrapping_certificate": same.pem} for agent in options.agents()])
-    _refused([shared], "agent 2", "wrapping key", "own one")
+    _refused([shared], "agent 2", "wrapping key", "dedicated")

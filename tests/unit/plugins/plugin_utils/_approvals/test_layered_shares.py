@@ -157,7 +157,7 @@ def test_the_key_and_its_certificate_are_kept(scene, monkeypatch):
     with pytest.raises(OptionError, match="another key"):
         agent.make_post_quantum_key()
     (agent.folder / "post-quantum.key").write_bytes((agent.folder / "signing.key").read_bytes())
-    with pytest.raises(KeyUnreadable, match="no ML-KEM"):
+    with pytest.raises(KeyUnreadable, match="not an ML-KEM"):
         agent.make_post_quantum_key()
 
 
@@ -212,5 +212,5 @@ def test_the_host_compares_what_was_inside_with_what_the_agents_signed(scene):
         return relay
 
     host.on_relay = swap
-    with pytest.raises(OpenError, match="post-quantum layer was not taken off"):
+    with pytest.raises(OpenError, match="post-quantum layer was not decrypted"):
         scene.recover(host, request_id, key_id)

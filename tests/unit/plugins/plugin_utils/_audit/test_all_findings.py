@@ -286,8 +286,8 @@ def test_frozen_keys_tokens_and_hosts_that_were_not_audited(audit, vault):
     tokens = {"web1": {"results": [{"tokens": [{"label": "ops", "probe": probe}]}]}}
     lost = {"failed": True, "msg": "Python libraries are missing"}
     cut = sound_host().result() | {"not_looked_at": ["/srv/x: not looked at, Permission denied", "7 links"]}
-    cut["not_looked_at"].append("/srv/gone: is no folder on this host")
-    cut["not_looked_at"].append("/srv/y and 3 more folders: not looked at, because of search.max_files; narrow it")
+    cut["not_looked_at"].append("/srv/gone: is not a directory on this host")
+    cut["not_looked_at"].append("/srv/y and 3 more directories: not looked at, because of search.max_files; narrow it")
     cut["searched"] = {"complete": False}
     result = audit({"web1": host, "web2": lost, "web3": None, "web4": cut}, tokens=tokens)
     assert list_findings(result) == [
@@ -297,7 +297,7 @@ def test_frozen_keys_tokens_and_hosts_that_were_not_audited(audit, vault):
         ("KL027", "web4", ""),
         ("KL027", "web4", "/srv/gone"),
         ("KL027", "web4", "/srv/x"),
-        ("KL027", "web4", "/srv/y and 3 more folders"),
+        ("KL027", "web4", "/srv/y and 3 more directories"),
         ("KL029", "web1", "/k"),
     ]
     assert result["audit"]["summary"]["hosts_audited"] == 2

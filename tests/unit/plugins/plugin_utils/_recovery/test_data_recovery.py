@@ -113,7 +113,7 @@ def test_the_overview_begins_with_whose_case_it_is(case: Case) -> None:
     case.recover(request_id, overview=str(case.folder / "overview.txt"))
     owner, reason, request, _empty, readable = (case.folder / "overview.txt").read_text().splitlines()[:5]
     assert (owner, request) == ("Owner:   alice", f"Request: {request_id}") and reason.startswith("Reason:  ")
-    assert readable == "3 of 3 mails and files can be read:"
+    assert readable == "3 of 3 messages and files can be read:"
 
 
 def test_the_end_is_verified_and_left_alone(case: Case) -> None:
@@ -466,7 +466,7 @@ def test_the_folder_can_be_verified_at_any_time(case: Case, tmp_path: Path) -> N
     story.make_certificate(tmp_path / "k", tmp_path / "c", "other", "EC:P-256", "digitalSignature")
     assert (_look(case, str(tmp_path / "c"))["sealed"], _look(case, str(tmp_path / "c"))["sound"]) == (True, False)
     (case.folder / "files/new").unlink()
-    assert _look(case, requester)["problems"] == ["files/new: it is gone"]
+    assert _look(case, requester)["problems"] == ["files/new: it is missing"]
     for wrong in ("no certificate", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"):
         with pytest.raises(OptionError):
             _look(case, wrong)
@@ -741,7 +741,7 @@ def test_what_this_work_did_not_make_is_not_signed(case: Case, monkeypatch: pyte
     gone = mails / "cur/1.host:2,S"
     kept = gone.read_bytes()
     gone.unlink()
-    with pytest.raises(FileError, match=r"maildir/cur/1\.host:2,S: it is no output of this work"):
+    with pytest.raises(FileError, match=r"maildir/cur/1\.host:2,S: it was not written by this recovery"):
         case.recover(request_id, **options)
     gone.write_bytes(kept)
     for planted in (

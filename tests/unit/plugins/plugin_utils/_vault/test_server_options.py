@@ -112,7 +112,11 @@ def test_a_bundle_that_tls_does_not_read_is_told_before_anything_is_connected(tm
     command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj /CN=ca"
     text = subprocess.run(command.split(), capture_output=True, check=True, text=True).stdout
     bundle = tmp_path / "ca.pem"
-    for content, hint in ((text.encode("utf-16"), "UTF-16"), (b"<html>", "web page"), (text[:200].encode(), "cut off")):
+    for content, hint in (
+        (text.encode("utf-16"), "UTF-16"),
+        (b"<html>", "web page"),
+        (text[:200].encode(), "truncated"),
+    ):
         bundle.write_bytes(content)
         with pytest.raises(OptionError, match=hint):
             made(url=URL, token="t", ca_cert=str(bundle))

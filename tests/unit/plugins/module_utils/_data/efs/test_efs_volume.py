@@ -262,7 +262,7 @@ def test_outputs_that_this_image_does_not_give_are_told(world: World, tmp_path: 
     first = run(image, out, world.key("anna"), notes=notes, state=volume_image.state_of(str(image)))
     os.utime(image, ns=(1, 1))
     again = run(image, out, world.key("ben"), files=("Users",), notes=notes, state=volume_image.state_of(str(image)))
-    stale = {name for name, outcome in again.items() if "another state of the image" in outcome.item.detail}
+    stale = {name for name, outcome in again.items() if "a different state of the image" in outcome.item.detail}
     assert stale == decrypted(first) - {"Users/anna/large.bin", *EMPTY}  # which come out again
     assert set(reasons(again)) == stale
 
@@ -498,9 +498,9 @@ def test_clusters_of_one_sector(world: World, tmp_path: Path, size: int) -> None
 @pytest.mark.parametrize(
     ("content", "words"),
     [
-        (b"", "no NTFS volume"),
-        (bytes(4096), "no NTFS volume"),
-        (bytes(510) + b"\x55\xaa", "no disk with partitions"),
+        (b"", "neither an NTFS volume"),
+        (bytes(4096), "neither an NTFS volume"),
+        (bytes(510) + b"\x55\xaa", "nor a partitioned disk"),
         (b"\xeb\x52\x90NTFS    " + bytes(501), "cluster size"),
     ],
 )

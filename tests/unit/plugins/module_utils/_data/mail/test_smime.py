@@ -373,7 +373,7 @@ def test_opaque_signatures_are_unwrapped_on_request(me: Person, other: Person) -
         mails["other"]: ("CN=other,O=Tests",),
         me.mail(pss): ("CN=me,O=Tests",),
         me.mail(without): ("somebody whose certificate is not in the message (the signature was not checked)",),
-        me.mail(wrapped): ("CN=me,O=Tests (the signature does not fit)",),
+        me.mail(wrapped): ("CN=me,O=Tests (the signature does not verify)",),
     }
     for mail, names in expected.items():
         assert smime.recover(mail, [me.decryptor()]).signers == ()
@@ -381,4 +381,4 @@ def test_opaque_signatures_are_unwrapped_on_request(me: Person, other: Person) -
             result = smime.recover(mail, [me.decryptor()])
         assert (result.status, result.signers) == ("decrypted", names)
         assert result.content is not None
-        assert result.content.endswith(ENTITY.replace(b"here on", b"home on") if "not fit" in names[0] else ENTITY)
+        assert result.content.endswith(ENTITY.replace(b"here on", b"home on") if "not verify" in names[0] else ENTITY)

@@ -97,7 +97,7 @@ def test_an_authority_that_has_ended(root: Made, tmp_path: Path, monkeypatch: py
     asked = authorities.request(tmp_path, "web", *SERVER)
     later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=31)
     monkeypatch.setattr(times, "now", lambda: later)
-    with pytest.raises(OptionError, match="not now"):
+    with pytest.raises(OptionError, match="expired or not yet valid"):
         sign(root, asked)
 
 

@@ -151,8 +151,8 @@ def test_what_does_not_open_stays(host, kind):
 def test_a_dest_that_is_something_else_is_reported(host):
     path = host.out / "a.p12"
     for content, what in (
-        (host.pem("owner").encode(), "a PEM file and no PKCS#12 file"),
-        (b"text", "it is no PKCS#12 file"),
+        (host.pem("owner").encode(), "a PEM file, not a PKCS#12 file"),
+        (b"text", "it is not a PKCS#12 file"),
     ):
         path.write_bytes(content)
         with pytest.raises(_errors.KeyUnreadable) as caught:

@@ -229,8 +229,8 @@ def test_a_search_goes_on_without_folders_that_are_missing(workshop, look) -> No
     for wanted, reported in (("tell", paths[1:]), ("ignore", paths[2:])):
         result = look(search={"paths": paths, "missing_paths": wanted})
         assert [row["key"] for row in result.results] == [str(key)] and result.extra["searched"]["complete"]
-        missing = [text for text in result.extra["not_looked_at"] if "is no folder" in text]
-        assert missing == [f"{path}: is no folder on this host" for path in reported]
+        missing = [text for text in result.extra["not_looked_at"] if "is not a directory" in text]
+        assert missing == [f"{path}: is not a directory on this host" for path in reported]
         with pytest.raises(_errors.OptionError):
             look(search={"paths": [*paths, "relative"], "missing_paths": wanted})
 
