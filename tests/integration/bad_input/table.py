@@ -358,7 +358,7 @@ KEY_FILES = [
     *broken("a directory", "FileError", ("directory",), lambda b: b.folder.joinpath("bad.key").mkdir()),
     *broken("another user's symbolic link", "FileError", ("link",), link_of_another_user),
     *broken("a FIFO", "FileError", ("regular",), lambda b: os.mkfifo(b.path("bad.key"))),
-    *broken("huge", "FileError", ("larger",), holds("bad.key", b"x" * 2_000_000)),
+    *broken("huge", "FileError", ("size limit",), holds("bad.key", b"x" * 2_000_000)),
     Row(
         "wrong passphrase: private_key",
         "WrongPassphrase",

@@ -82,7 +82,7 @@ def test_what_readpst_leaves_out_is_named(owner: Person, tmp_path: Path) -> None
     assert count(row) == (1, 0, 1)
     (failure,) = row["failures"]
     assert (failure["item"], failure["reason"]) == ("anna.pst", "DataUnsupported")
-    assert "leaves out 2 encrypted messages" in failure["detail"]
+    assert "skipped 2 encrypted messages" in failure["detail"]
 
 
 def test_one_in_a_mail(owner: Person, tmp_path: Path) -> None:
