@@ -113,7 +113,7 @@ class Letter(Document):
         if self.step.name not in STEPS:
             raise UnknownVersion("letter: its step is unknown to this version")
         if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:
-            raise FormatError("letter: the successor is missing, or is not allowed in this step")
+            raise FormatError("letter: this step requires exactly one successor")
 
 
 @dataclass(frozen=True)

@@ -304,7 +304,7 @@ VAULTS = [
     Row(
         "a file for a folder",
         "OptionError",
-        ("vault.path", "folder"),
+        ("vault.path", "not a directory"),
         lambda b: b.archive(vault={"path": b.path("mail.key/vault.db")}),
     ),
     Row(

@@ -446,7 +446,7 @@ def test_millions_of_empty_pieces_are_no_work(
     ]
     for bomb in bombs:
         started = time.process_time()
-        with pytest.raises(_errors.DataTooLarge, match="too many (elements|pieces)"):
+        with pytest.raises(_errors.DataTooLarge, match=r"too many (elements|pieces)"):
             opened(bomb, key)
         mail = smime.recover(b"Content-Type: application/pkcs7-mime\n\n" + bomb, [key])
         assert isinstance(mail.error, _errors.DataTooLarge)
