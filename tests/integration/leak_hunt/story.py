@@ -16,6 +16,7 @@ import sqlite3
 import subprocess
 import time
 from collections import defaultdict
+from pathlib import Path
 
 from Cryptodome.Protocol.SecretSharing import Shamir
 from leak_hunt import key_numbers
@@ -43,10 +44,11 @@ KEYS = {
         ("login", "authentication", "ed448", True, False),
         ("encryption", "key_transport", "rsa-3072", True, False),
         ("x448", "key_agreement", "x448", True, False),
+        ("issued", "key_agreement", "ec-p256", True, False),
         *((name, "key_agreement", "ec-p256", False, False) for name in LENGTHS),
     ],
 }
-_REQUESTED = ("authority", "login", "signature", "encryption", "agreement", "seal")
+_REQUESTED = ("authority", "login", "signature", "encryption", "agreement", "seal", "issued")
 #: Those whose certificates are rotated with them.
 CERTIFIED = ("encryption", "seal")
 #: A key, its successor, and those that it replaced.
@@ -93,8 +95,22 @@ def _write_keys(world: World, host: str, rows: list[tuple]) -> None:
             item["request"] = {"path": f"/etc/keyops/{name}.csr", "subject": f"CN={name}.{host}.example.com"}
         if name in CERTIFIED:
             item["certificate"] = f"/etc/keyops/{name}.pem"
+        if name == "issued":
+            item["issuer"] = _make_issuer(world, file)
         keys.append(item)
     world.write(f"inventory/host_vars/{host}.yml", {"leak_passphrases": passphrases, "keyops_keys": keys})
+
+
+def _make_issuer(world: World, inventory_file: Path) -> dict:
+    """A CA on the controller, whose key and passphrase no host may get."""
+    (world.base / "ca").mkdir(mode=0o700)
+    key, certificate = world.base / "ca/ca.key", world.base / "ca/ca.pem"
+    text = world.new_passphrase("file CA", inventory_file, nasty=True)
+    new = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-keyout", key, "-passout", "stdin"]
+    command = ["openssl", "req", "-x509", *new, "-subj", "/CN=CA", "-addext", "keyUsage=keyCertSign", "-days", "900"]
+    subprocess.run([*command, "-out", certificate], input=text.encode() + b"\n", capture_output=True, check=True)
+    world.add_key("file CA", key.read_bytes(), text)
+    return {"authority": {"key": str(key), "key_passphrase": text, "certificate": str(certificate)}}
 
 
 def look_at_keys(world: World) -> None:
@@ -128,6 +144,7 @@ def play(world: World) -> None:
     world.play("keyops.lifecycle.provision", "--diff", debug=True)
     look_at_keys(world)
     world.play("keyops.lifecycle.provision", "--diff", pipelining=True, debug=True)
+    assert (world.fleet.root("host2") / "etc/keyops/issued.pem").exists()
     world.play("look", debug=True)
     for host in ("host1", "host2"):
         certify(world, host)
