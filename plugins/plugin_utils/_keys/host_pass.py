@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -42,11 +43,13 @@ class HostPass:
 
     Attributes:
         items: by module, its option ``keys``.
+        stored: by key ID, the sealed keys that this pass has stored in the vault.
     """
 
     def __init__(self, call: Callable[..., HostReply], items: Mapping[str, list], belongs: Sequence[str]) -> None:
         """``belongs`` has the paths at which the vault expects an archived key."""
         self.items = dict(items)
+        self.stored: dict[str, str] = {}
         self._call, self._belongs = call, belongs
         self._seen: dict[str, HostReply] = {}
         self._receipts: list[dict] = []
@@ -71,11 +74,12 @@ class HostPass:
             self._send([], {})
 
     def _apply(
-        self, module: str, step: str | None, relay: object = None, predicting: bool = False, keys: list | None = None
+        self, module: str, step: str | None, relay: Any = None, predicting: bool = False, keys: list | None = None
     ) -> HostReply:
         asked = {"module": module, "step": step, "relay": relay, "predict": predicting}
         if step == "receipt":  # it needs no reply, so the next call carries it
             self._receipts.append(asked)
+            self.stored.update((receipt["key_id"], receipt["sealed_key"]) for receipt in relay["receipts"])
             return HostReply(True, [], None, {})
         later = [name for name in _LOOKS_AFTER.get((module, step), ()) if self.items[name]]
         items = {**{name: self.items[name] for name in (module, *later)}, **({} if keys is None else {module: keys})}

@@ -79,10 +79,8 @@ def _run_steps(task: ControllerTask, host: HostPass, done: dict[str, dict]) -> N
     if "lost_keys" in archived:
         host.leave_out(archived["lost_keys"], ("key_archive", "csr", "key_certificate"))
 
-    stored = {row["key_id"]: row["sealed_key"] for row in archived.get("results", ()) if row["changed"]}
-    confirmed = None if task.check_mode else stored
     done["requested"] = _run_module(
-        task, host, "csr", lambda part: csr.run(part, host.take_look("csr"), confirmed)
+        task, host, "csr", lambda part: csr.run(part, host.take_look("csr"), host.stored)
     )  # 3
     if _is_fatal(done["requested"]):
         return
@@ -153,6 +151,7 @@ def _combine(done: Mapping[str, dict]) -> dict:
         **{name: {member: value for member, value in part.items() if member != "diff"} for name, part in done.items()},
         **{name: items for name, items in lists.items() if items},
     }
+    result.get("certified", {}).pop("msg", None)  # the task's own message repeats it
     failed = [part for part in done.values() if part.get("failed")]
     failures = [*filter(_is_fatal, failed), *[part for part in failed if not _is_fatal(part)][:1]]
     if not failures:

@@ -17,4 +17,6 @@
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_provisioned
+  # A lost key fails the host at the end of rest.yml, with a message that does not drown in the results.
+  failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
   when: keyops_keys | length > 0

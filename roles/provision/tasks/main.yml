@@ -20,7 +20,7 @@
       when: >-
         (__keyops_provisioned is skipped and __keyops_prepares | bool)
         or (__keyops_provisioned is failed and __keyops_provisioned is changed)
-        or __keyops_waiting | length > 0 or __keyops_provisioned.services_outdated | default(false)
+        or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.services_outdated | default(false)
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

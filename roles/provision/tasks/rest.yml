@@ -35,3 +35,8 @@
               {{ __keyops_provisioned.generated.results | default([]) | selectattr('action', 'eq', 'replaced') | map(attribute='key') | list
                  + (__keyops_provisioned.certified.results | default([]) | selectattr('changed') | map(attribute='key') | list if ansible_check_mode else []) }}
           when: __keyops_provisioned.services_outdated | default(false)
+
+- name: Fail where a key is lost
+  ansible.builtin.fail:
+    msg: "{{ __keyops_provisioned.msg }}"
+  when: __keyops_has_lost | bool
