@@ -79,30 +79,27 @@ def _run_steps(task: ControllerTask, host: HostPass, done: dict[str, dict]) -> N
     if "lost_keys" in archived:
         host.leave_out(archived["lost_keys"], ("key_archive", "csr", "key_certificate"))
 
-    done["requested"] = _run_module(
-        task, host, "csr", lambda part: csr.run(part, host.take_look("csr"), host.stored)
-    )  # 3
+    done["requested"] = _run_module(task, host, "csr", csr.run, host.take_look("csr"), host.stored)  # 3
     if _is_fatal(done["requested"]):
         return
 
-    done["certified"] = certified = _run_module(  # 4
-        task, host, "key_certificate", lambda part: key_certificate.run(part, host.take_look("key_certificate"))
-    )
+    seen = host.take_look("key_certificate")
+    done["certified"] = certified = _run_module(task, host, "key_certificate", key_certificate.run, seen)  # 4
     installed = {row["key"] for row in certified.get("results", ()) if row["changed"]}
     if not task.check_mode and any(item["key"] in installed for item in host.items["key_archive"]):
         done["archived"] = _merge_archived(archived, _archive(task, host))  # 5
 
 
 def _archive(task: ControllerTask, host: HostPass) -> dict:
-    return _run_module(task, host, "key_archive", lambda part: key_archive.run(part, host.take_look("key_archive")))
+    return _run_module(task, host, "key_archive", key_archive.run, host.take_look("key_archive"))
 
 
-def _run_module(task: ControllerTask, host: HostPass, module: str, entry: Callable[[ControllerTask], dict]) -> dict:
-    """The module's result, also if it fails."""
+def _run_module(task: ControllerTask, host: HostPass, module: str, entry: Callable[..., dict], *known: object) -> dict:
+    """The module's result, also if it fails; ``known`` is what its entry file need not ask the host."""
     if not host.items[module]:
         return _SKIPPED
     params = {**task.params, "keys": host.items[module], "presume_requests": task.check_mode}
-    return _catch(lambda: entry(replace(task, params=params, call=host.bind(module))))
+    return _catch(lambda: entry(replace(task, params=params, call=host.bind(module)), *known))
 
 
 def _catch(work: Callable[[], dict | None]) -> dict:
