@@ -52,6 +52,9 @@
     - name: Fail until the vault and the inventory agree
       ansible.builtin.fail:
         msg: >-
-          {{ ('Waiting for ' ~ __keyops_agents.results | map(attribute='agent') | unique | join(', ') ~ '. ') if __keyops_agents.results else '' -}}
-          {{ 'Solve the problems above. ' if __keyops_agents.problems else '' }}Run this playbook again to continue.
+          {{ 'Check mode: no letter was written. ' if ansible_check_mode else '' -}}
+          {{ (('A real run would wait for ' if ansible_check_mode else 'Waiting for ')
+              ~ __keyops_agents.results | map(attribute='agent') | unique | join(', ') ~ '. ') if __keyops_agents.results else '' -}}
+          {{ 'Solve the problems above. ' if __keyops_agents.problems else '' -}}
+          Run this playbook {{ 'without --check' if ansible_check_mode else 'again' }} to continue.
       when: not __keyops_agents.converged

@@ -18,7 +18,7 @@
         hosts: "{{ groups['all'] }}"
       when: not (__keyops_prepared | bool)
 
-    - name: Fail when no host has keys and recovery groups
+    - name: Check that a host has keys and recovery groups
       ansible.builtin.assert:
         that: __keyops_prepared | bool
         fail_msg: >-

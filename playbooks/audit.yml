@@ -47,3 +47,5 @@
       ansible.builtin.include_role:
         name: keyops.lifecycle.audit
         tasks_from: verdict.yml
+      vars:
+        __keyops_audit_reported: true

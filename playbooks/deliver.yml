@@ -17,7 +17,7 @@
         hosts: "{{ groups['all'] }}"
       when: not (__keyops_prepared | bool)
 
-    - name: Fail when no host has exports
+    - name: Check that a host has exports
       ansible.builtin.assert:
         that: __keyops_prepared | bool
         fail_msg: >-

@@ -19,7 +19,7 @@
         hosts: "{{ groups['all'] }}"
       when: not (__keyops_prepared | bool)
 
-    - name: Fail when no host has keys
+    - name: Check that a host has keys
       ansible.builtin.assert:
         that: __keyops_prepared | bool
         fail_msg: >-

@@ -78,7 +78,7 @@ def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
     lines = [
         f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
         f"Reason: {request.reason}",
-        f"The requester is the person who made this request on {request.host}. The officer knows who that is.",
+        f"Ask the officer, who sent you this letter, which person made this request on {request.host}.",
         f"Archived from: {_list(f'{item.host}:{item.place}' for item in valid)}",
         *([f"Going to: {_list(filter(None, request.places))}"] if any(request.places) else []),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",

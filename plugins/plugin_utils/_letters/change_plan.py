@@ -102,15 +102,16 @@ class AgentChange:
             return f"{about}: {self.leaving.name} hands over, then {receiver} takes over."
         recipient, *others = (agent.name for agent in self.helpers)
         some = "" if old.threshold > len(others) else f"{old.threshold - 1} of "
-        first = f"shares come from {some}{', '.join(others)}, " if old.threshold > 1 else ""
+        first = f"First, {some}{', '.join(others)} must contribute shares. " if old.threshold > 1 else ""
+        risk = "Meanwhile, the recipient's machine could decrypt every key of the group."
         if self.leaving:
-            rounds = f"{recipient} (recipient) restores the lost ones, then {receiver} takes over"
-            return f"{about}: {self.leaving.name} is lost; {first}{rounds}."
+            rounds = f"The recipient, {recipient}, restores the lost shares. Then {receiver} takes over."
+            return f"{about}: {self.leaving.name} is lost. {first}{rounds} {risk}"
         rounds = (
-            f"{recipient} (recipient) creates new shares, all agents take over theirs, then {receiver} (prover) "
-            "verifies them"
+            f"The recipient, {recipient}, creates new shares. All agents take over theirs. "
+            f"Then the prover, {receiver}, verifies them."
         )
-        return f"{about}: reshare to {new.threshold} of {len(new.agents)}; {first}{rounds}."
+        return f"{about}: reshare to {new.threshold} of {len(new.agents)}. {first}{rounds} {risk}"
 
 
 def find_differences(desired: Mapping[str, DesiredGroup], present: Sound) -> list[Difference]:

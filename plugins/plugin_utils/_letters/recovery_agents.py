@@ -274,6 +274,9 @@ class _Round:
             lines.append("(check mode) No letter was written. Run without --check to write the new ones.")
         elif letters:
             lines.append(f"Save the replies in {directory}/inbox." if directory else "Each runs: keyops-agent answer")
+        if letters and directory:
+            misplaced = sorted(Path(directory, "outbox").glob("*.reply*.txt"))
+            lines += [f"{path} is a reply. Move it to the inbox." for path in misplaced]
         converged = not (letters or problems or agenda.completions)
         lines += [*agenda.remarks, *problems, *(["The vault and the inventory agree."] if converged else [])]
         changed = bool(self._done) or self._has_new_letters

@@ -111,10 +111,10 @@ def _write_text(row: dict, host: str, expected: places.Expected) -> str:
     )
     archived = f"archived {row['first_archived']}"
     if row["last_archived"] != row["first_archived"]:
-        archived += f" and last {row['last_archived']}"
+        archived += f" (latest revision {row['last_archived']})"
     key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified or ', no certificate'}"
     ways = {
-        "lost": f"is lost: {key}",
+        "lost": f"is lost. The vault has {key}",
         "sound": f"is already present and intact: {key}",
         "other": f"holds a different key, which is never overwritten; move it away to recover the archived key: {key}",
         "unreadable": f"cannot be read ({row['problem']}); move it away to recover the archived key: {key}",
@@ -124,7 +124,7 @@ def _write_text(row: dict, host: str, expected: places.Expected) -> str:
         if row["earlier"]
         else ""
     )
-    return f"{row['key']}: {ways[row['state']]}{earlier}"
+    return f"{row['key']} {ways[row['state']]}{earlier}"
 
 
 def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -> dict:

@@ -60,8 +60,8 @@
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_key_owner }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
-      - "ID file:    {{ keyops_request.id_file | default('(none)') }}"
-      - Tell the agents the code by telephone or in a meeting (for the playbook approve, the ID and the owner).
+      - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
+      - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
         or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'

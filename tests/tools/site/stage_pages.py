@@ -14,6 +14,10 @@ from pathlib import Path
 
 #: A code block, which stays as it is, or the path of a relative link.
 _LINK = re.compile(r"```.*?```|(?<=\]\()(?P<path>[^)\s#:]+)(?=[)#])", re.DOTALL)
+#: What antsibull-docs writes while galaxy.yml has no repository URL.
+_EMPTY_LINKS = re.compile(
+    r'(Collection links\n~+\n\n)?\.\. ansible-links::\n\n  - title: "Repository \(Sources\)"\n    url: ""\n.*\n'
+)
 
 
 def index_page(directory: Path) -> Path:
@@ -51,6 +55,16 @@ def link_plugins(root: Path) -> None:
     listing.write_text(text)
 
 
+def adapt_generated_pages(root: Path) -> None:
+    """Remove the empty link to the repository, and link each role to the example in its README."""
+    for page in (root / "collection").glob("*.rst"):
+        text = _EMPTY_LINKS.sub("", page.read_text())
+        if page.stem.endswith("_role"):
+            link = f":doc:`README </roles/{page.stem.removesuffix('_role')}/README>`"
+            text = text.replace(".. contents::", f"The role's {link} has an example.\n\n.. contents::", 1)
+        page.write_text(text)
+
+
 def append(page: Path, text: str) -> None:
     page.write_text(page.read_text() + text)
 
@@ -59,6 +73,7 @@ def main(root: Path) -> None:
     for page in sorted(root.rglob("*.md")):
         page.write_text(relink(page, root))
     link_plugins(root)
+    adapt_generated_pages(root)
     append(index_page(root / "docs" / "adr"), "\n```{toctree}\n:hidden:\n:glob:\n\n*\n```\n")
     append(root / "README.md", Path(__file__).with_name("navigation.md.in").read_text())
     (root / "README.md").rename(root / "index.md")

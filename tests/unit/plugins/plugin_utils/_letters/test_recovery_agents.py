@@ -173,6 +173,14 @@ def test_an_agent_declines_and_changes_their_mind(firm, post):
     post.converge()
 
 
+def test_a_reply_in_the_outbox_is_pointed_out(firm, post):
+    firm.replace("office", "anna", "dora")
+    (reply,) = post.answer(post.letter_for("anna")).replies
+    misplaced = post.inbox.with_name("outbox") / Path(reply).name
+    Path(reply).rename(misplaced)
+    assert f"{misplaced} is a reply. Move it to the inbox." in post.run()["lines"]
+
+
 def test_a_failed_proof_reaches_the_officer(tmp_path):
     firm = company.Company(tmp_path, company.enrol(tmp_path / "people"))
     firm.archive("mail1")
