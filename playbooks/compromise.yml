@@ -33,8 +33,9 @@
       vars:
         __keyops_step: ban
 
-    - name: Choose the path of the report
+    - name: Note the keys, and choose the path of the report
       ansible.builtin.set_fact:
+        __keyops_named_keys: "{{ __keyops_compromise.key_ids if keyops_compromised_certificate is defined else keyops_compromised_keys | default([]) }}"
         __keyops_report: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromise_report | default(__keyops_name) | expanduser] | path_join }}"
       vars:
         __keyops_name: "compromise-{{ ([keyops_reason, __keyops_compromise.key_ids] | to_json | hash('sha256'))[:8] }}.txt"

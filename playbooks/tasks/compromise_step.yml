@@ -7,10 +7,10 @@
     vault: "{{ __keyops_officer_vault }}"
     recovery_groups: "{{ __keyops_all_groups }}"
     reason: "{{ keyops_reason }}"
-    key_ids: "{{ keyops_compromised_keys | default(omit) }}"
+    key_ids: "{{ keyops_compromised_keys | default(omit) if __keyops_reads_file | bool else __keyops_named_keys }}"
     certificate: >-
       {{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromised_certificate | expanduser] | path_join
-         if keyops_compromised_certificate is defined else omit }}
+         if keyops_compromised_certificate is defined and __keyops_reads_file | bool else omit }}
     host: "{{ keyops_compromised_host | default(omit) }}"
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"
     spared: "{{ keyops_spared_keys | default(omit) }}"
@@ -23,6 +23,8 @@
     revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step != 'ban' else [] }}"
     dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"
   vars:
+    # The rotation may replace the certificate's file, so the later steps use what the first has stored in the vault.
+    __keyops_reads_file: "{{ __keyops_step == 'ban' or ansible_check_mode }}"
     # A host with keys counts as not searched when keyops_hosts leaves it out.
     __keyops_fleet: >-
       {{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost'))

@@ -23,7 +23,9 @@ options:
     elements: str
     default: []
   certificate:
-    description: Path on the controller of a certificate of the stolen key. A chain may follow it.
+    description:
+      - Path on the controller of a certificate of the stolen key. A chain may follow it.
+      - The certificate of a key that replaced a banned key is refused. Use O(key_ids) to ban such a key.
     type: path
   host:
     description:

@@ -281,6 +281,21 @@ def test_the_playbook_replaces_a_decryption_key_whose_old_mail_still_opens(fleet
     assert "KL043" in fleet.play("audit", keys, keyops_audit_dir=str(fleet.directory / "audit")).stdout
 
 
+def test_the_certificate_in_service_names_the_stolen_key_and_never_its_successor(fleet):
+    web1 = fleet.hosts["web1"]
+    item = web1.item("www")
+    web1.provision(item)
+    stolen, old = read_id(item), shutil.copy(item["certificate"], fleet.directory / "stolen.pem")
+    done = fleet.play("compromise", {"web1": [item]}, keyops_compromised_certificate=item["certificate"])
+    assert done.returncode == 0, done.stdout[-3000:] + done.stderr
+    assert fleet.is_revoked(old) and not fleet.is_revoked(item["certificate"]) and read_id(item) != stolen
+    with pytest.raises(OptionError, match=f"keyops_compromised_keys={stolen} instead"):
+        fleet.compromise(certificate=item["certificate"])
+    assert fleet.list_bans() == {stolen}
+    assert not fleet.compromise(certificate=str(old))["changed"]
+    assert fleet.compromise(key_ids=[read_id(item)])["changed"]
+
+
 def test_the_playbook_retires_a_host(fleet):
     web1 = fleet.hosts["web1"]
     items = [web1.plant("www", *TLS), web1.item("mail", usage="key_agreement", passphrase="a passphrase")]

@@ -150,3 +150,15 @@ def test_a_ca_on_another_host_signs_for_all_and_a_refusal_fails_one(fleet, strat
     assert (fleet.folder / "a/mail.pem").exists() and not (fleet.folder / "a/login.pem").exists()
     fleet.check_certified("b")
     fleet.check_certified("c")
+
+
+def test_mistakes_in_the_variables_are_named(fleet):
+    for name, value in (("null", None), ("dictionary", {}), ("text", "")):
+        fleet.add(name, keyops_keys=value)
+    fleet.add("kind", keyops_issuer="")
+    fleet.add("passphrase", keyops_issuer=fleet.issuer(key_passphrase="another one"))
+    done = fleet.run("keyops.lifecycle.provision")
+    failures = dict(re.findall(r"^fatal: \[(\w+)\]: (.*)", done.text, re.MULTILINE))
+    assert all("keyops_keys: " in failures[name] for name in ("null", "dictionary", "text")), done.text
+    assert "keyops_issuer: it must be a dictionary" in failures["kind"]
+    assert "the CA with the key" in failures["passphrase"] and set(done.calls) == {"passphrase"}

@@ -134,11 +134,11 @@ class Desk:
         )
 
     def begin(self, name: str) -> subprocess.Popen:
-        """Start a job, and wait until its log says that it begins."""
+        """Start a job, and wait until its log says that it has started."""
         log = self.folder / "log" / name / f"{name}.log"
-        before = log.read_text().count("begins") if log.exists() else 0
+        before = log.read_text().count(f"{name} started") if log.exists() else 0
         process = self.start(name)
-        wait_for(lambda: log.exists() and log.read_text().count("begins") > before, "the job did not begin")
+        wait_for(lambda: log.exists() and log.read_text().count(f"{name} started") > before, "the job did not begin")
         return process
 
     def derive(self, name: str, **options: object) -> None:

@@ -161,7 +161,11 @@ def check_id(value: str, option: str) -> str:
     if "REDACTED" in value:
         raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
     if not re.fullmatch("[0-9a-f]{64}", value):
-        raise OptionError(f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits")
+        raise OptionError(
+            f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. The playbook "
+            "status shows a whole key ID with -e keyops_find=PREFIX; request IDs are in the output of the playbook "
+            "request"
+        )
     return value
 
 

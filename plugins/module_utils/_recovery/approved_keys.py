@@ -253,4 +253,5 @@ def _explain_missing(record: Record, group: RecordedGroup, shares: list[_Voice])
 def _choose_failure(case: Case, problems: list[KeyopsError], missing: list[str]) -> KeyopsError:
     reasons = "; ".join([*missing, *(str(error) for error in problems)]) or "the vault has no record of it"
     kind = type(problems[-1]) if problems else QuorumNotReached
-    return kind(f"key {case.key_id[:16]}... cannot be recovered: {reasons}")
+    remedy = ". If replies are in the inbox, store them with the playbook agents" if missing and not problems else ""
+    return kind(f"key {case.key_id[:16]}... cannot be recovered: {reasons}{remedy}")

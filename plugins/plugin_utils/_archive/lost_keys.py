@@ -141,7 +141,7 @@ def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost
     number, place = ("A key is lost", "its place") if is_single else (f"{len(shown)} keys are lost", "their places")
     return (
         f"{number}, and no replacement was generated in {place}: {'; '.join(shown)}. The other keys were processed. "
-        "lost: replace generates a new key there, which cannot decrypt data encrypted to the lost key. "
+        "(If the old data is not needed, 'lost: replace' in keyops_keys generates a new key.) "
         + _write_remedy(vault is not None, host, request_command(inventory, host, lost), known)
     )
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
@@ -44,6 +44,8 @@ def issuer_of(item: Mapping, default: object) -> dict[str, Any] | None:
     Raises:
         OptionError: there is something else than an issuer, or an issuer and no request.
     """
+    if not (default is None or default is False or isinstance(default, Mapping)):
+        raise OptionError(f"keyops_issuer: it must be a dictionary with one of {', '.join(_MEMBERS)}")
     if item.get("state", "present") == "absent" or not (item.get("issuer", default) or None):
         return None
     if "path" not in item.get("request", {}):
@@ -118,6 +120,16 @@ def needs_tasks(issuer: Mapping) -> bool:
     if kind == "authority":
         return "host" in settings or is_token(str(settings["key"]))
     return kind == "tasks" or "dns_tasks" in settings
+
+
+def list_remarks(issuer: Mapping, hosts: Collection[str]) -> list[str]:
+    """Warnings about a CA whose host or certificate may be mistyped."""
+    settings = issuer.get("authority", {})
+    if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
+        return [f"issuer.authority.host: {settings['host']} is not a host of the inventory; check its name"]
+    if settings and not identify(issuer):
+        return [f"issuer.authority.certificate: {settings['certificate']} cannot be read on the controller"]
+    return []
 
 
 def name_batch(issuer: Mapping, scope: str) -> str:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
@@ -88,7 +88,9 @@ def _sign_with_file(settings: Mapping, orders: Sequence[Mapping], around: Surrou
         name: os.path.join(around.playbook_dir, params[name]) for name in ("certificate", "records") if params[name]
     }
     done = run_flow(signed_certificates.run, HostTask({**params, **paths}))
-    return {"results": done.results, "warnings": done.warnings} if isinstance(done, FlowResult) else done
+    if isinstance(done, FlowResult):
+        return {"results": done.results, "warnings": done.warnings}
+    return {**done, "msg": f"the CA with the key {_masking.show(params['key'])} cannot sign: {done['msg']}"}
 
 
 def _sign_with_engine(settings: Mapping, orders: Sequence[Mapping], around: Surroundings) -> dict:

@@ -57,6 +57,10 @@ def run(task: ControllerTask, seen: HostReply | None = None) -> dict:
     plans = [_plan(task, item, row) for item, row in zip(task.params["keys"], rows)]  # 2
     bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
     around = issuing.Surroundings(task.vault, task.playbook_dir, task.call)
+    # An issuer that is called here reports its own mistakes.
+    uncalled = (plan.item["issuer"] for plan in plans if _needs_issuer(plan))
+    uncalled = (issuer for issuer in uncalled if task.check_mode or issuers.needs_tasks(issuer))
+    around.warnings.extend({text for issuer in uncalled for text in issuers.list_remarks(issuer, task.hosts)})
     if not task.check_mode:
         plans = _call_issuers(plans, around)  # 3
     plans = [certificate_plans.validate(plan, task.policy) for plan in plans]  # 4

@@ -51,6 +51,7 @@ def run(task: ControllerTask) -> dict:
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
     survey, given = read_survey(task.vault, params["recovery_groups"]), _read_certificate(params["certificate"])
+    _refuse_successor(task, given)
     named = {*(check_id(key_id, "key_ids") for key_id in params["key_ids"]), *(each.key_id for each in given)}
     of_host, changed = _isolate_host(task, survey, named) if params["host"] else (set(), False)  # 1, 2
     fleet = host_keys.list_in_service(task.vault, params["fleet"])
@@ -101,6 +102,20 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
             "stolen key"
         )
     return [KnownCertificate(chosen[0].key_id, "", chosen[0].der)]
+
+
+def _refuse_successor(task: ControllerTask, given: list[KnownCertificate]) -> None:
+    """The file may be the one in service, which an earlier run has replaced. Its new key is not stolen."""
+    if not given or given[0].key_id in (banned := bans.list_all(task.vault)):
+        return
+    for note in key_notes.read_replacements(task.vault, banned):
+        if note["successor"] == given[0].key_id:
+            raise OptionError(
+                f"certificate: {task.params['certificate']} belongs to the key that replaced a stolen key, so nothing "
+                f"was banned. To continue with the stolen key, use -e keyops_compromised_keys={note['key_id']} "
+                "instead. "
+                f"Only if the new key is stolen too, use -e keyops_compromised_keys={given[0].key_id}"
+            )
 
 
 def _log(task: ControllerTask, keys: Collection[tuple[str, str]], detail: str) -> None:

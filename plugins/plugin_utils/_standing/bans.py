@@ -50,6 +50,6 @@ def refuse(vault: Vault | None, keys: Mapping[str, str | None]) -> None:
     banned = find(vault, keys.values())
     if named := [f"{show(key)} (key {key_id[:16]}...)" for key, key_id in keys.items() if key_id and key_id in banned]:
         raise BannedRefused(
-            f"{', '.join(named)}: reported as compromised, and permanently banned. Replace it: the playbook rotate "
-            "does that for keys in keyops_keys"
+            f"{', '.join(named)}: reported as compromised, and permanently banned. Replace it: for keys in "
+            "keyops_keys, run the playbook keyops.lifecycle.rotate"
         )

@@ -19,4 +19,4 @@
   register: __keyops_provisioned
   # A lost key fails the host at the end of rest.yml, with a message that does not drown in the results.
   failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
-  when: keyops_keys | length > 0
+  when: keyops_keys != []  # the filters refuse what is not a list

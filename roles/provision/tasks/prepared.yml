@@ -10,7 +10,7 @@
     tokens: "{{ keyops_tokens }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_made_tokens
-  when: keyops_tokens | length > 0
+  when: keyops_tokens != []
 
 - name: Skip the keys that were delivered
   ansible.builtin.include_role:

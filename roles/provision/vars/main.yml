@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-__keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([]))) }}"
+__keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else keyops_keys }}"
 __keyops_archivable: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
 __keyops_served: "{{ keyops_keys | keyops.lifecycle.key_options('key_services', keyops_issuer, keyops_rotation_notify is defined) }}"
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
@@ -13,4 +13,4 @@ __keyops_unarchived: >-
   {{ [] if keyops_policy | default(none) in [none, ''] else
      keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key')
      | difference(keyops_keys | keyops.lifecycle.key_options('key_archive') | map(attribute='key') if keyops_recovery_groups else []) }}
-__keyops_prepares: "{{ keyops_tokens | length > 0 or __keyops_delivers | bool or __keyops_unarchived | length > 0 }}"
+__keyops_prepares: "{{ keyops_tokens != [] or __keyops_delivers | bool or __keyops_unarchived | length > 0 }}"

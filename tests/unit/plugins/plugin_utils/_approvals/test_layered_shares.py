@@ -87,7 +87,7 @@ def test_what_the_group_says_is_checked_before_anything_is_sealed(scene):
     groups = scene.groups()
     first, second, third = groups[0]["agents"]
     third["post_quantum_certificate"] = first["post_quantum_certificate"]
-    with pytest.raises(RecoveryGroupError, match="agent 'agent-3': post_quantum_certificate: this agent's signing key"):
+    with pytest.raises(RecoveryGroupError, match="'agent-3': post_quantum_certificate: it is not signed by this agent"):
         scene.archive(host, recovery_groups=groups)
     copied = scene.agents[2].folder / "post-quantum.key"
     copied.write_bytes((scene.agents[0].folder / "post-quantum.key").read_bytes())
