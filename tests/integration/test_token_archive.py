@@ -351,7 +351,7 @@ def test_wrong_options_are_told(scene, host, archived):
     lacking = [{**groups[0], "agents": [{**groups[0]["agents"][0]}, *groups[0]["agents"][1:]]}]
     del lacking[0]["agents"][0]["wrapping_certificate"]
     host.make({**EC, "label": "fresh"})
-    with pytest.raises(_errors.RecoveryGroupError, match="'agent-1' lacks"):
+    with pytest.raises(_errors.RecoveryGroupError, match="missing for 'agent-1'"):
         _archive(scene, host, host.key("fresh"), recovery_groups=lacking)
     same = [
         {

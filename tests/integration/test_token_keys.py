@@ -255,7 +255,7 @@ def test_requests_of_keys_on_a_token(soft: TokenHost, tmp_path: Path) -> None:
     agreeing = {**with_pin, "key": soft.uri("csr-agree")}
     failed(soft.csr(item("csr-x", possession=agreeing, subject="CN=tls")), "OptionError", "possession.key")
 
-    failed(soft.csr(item("csr-agree", subject="CN=other")), "OptionError", 'says subject "CN=agree"; its token')
+    failed(soft.csr(item("csr-agree", subject="CN=other")), "OptionError", 'has subject "CN=agree", and its token')
     others = {"subject": "CN=other", "subject_alt_name": names["subject_alt_name"]}
     message = soft.csr(item("csr-decrypt", **others))["msg"]
     assert "subject_alt_name email:mail@example.com" in message and not set("{}[]") & set(message)

@@ -162,9 +162,10 @@ def check_id(value: str, option: str) -> str:
         raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
     if not re.fullmatch("[0-9a-f]{64}", value):
         raise OptionError(
-            f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. The playbook "
-            "status shows a whole key ID with -e keyops_find=PREFIX; request IDs are in the output of the playbook "
-            "request"
+            f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. Whole key IDs "
+            "are "
+            "in the audit's audit.json and in the output of status with -e keyops_find=PREFIX; a request ID is in the "
+            "output of request"
         )
     return value
 

@@ -58,6 +58,7 @@ _HEAD = 512
 _BEFORE = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
 #: How a vault file begins, and its application ID (_vault/sqlite.py). SQLite cuts long contents into pages.
 _SQLITE, _VAULT, _VAULT_AT = b"SQLite format 3\0", b"kov1", 68
+_WAL = (b"\x37\x7f\x06\x82", b"\x37\x7f\x06\x83")
 _CONTROLS = re.compile(rb"[\x01-\x06\x0e-\x19\x1c-\x1f]")
 
 
@@ -96,9 +97,14 @@ def find(data: bytes) -> tuple[Piece, ...]:
     between = _in_base64(data.replace(b"\0", b"\n"), 0) if b"\0" in data else ()
     pieces = dict.fromkeys((*inside, *between))
     # The controller knows what its vault has. In any other database a damaged certificate may be this key's.
-    start = data[:_HEAD].lstrip(_BEFORE)
-    is_vault = start.startswith(_SQLITE) and start[_VAULT_AT:].startswith(_VAULT)
+    is_vault = _is_vault(data)
     return tuple(piece for piece in pieces if not (is_vault and isinstance(piece, Damaged)))
+
+
+def _is_vault(data: bytes) -> bool:
+    """Whether it is a vault file, or the write-ahead log of one: that has the vault's first page once it grows."""
+    start = data[max(data.find(_SQLITE), 0) :][:_HEAD] if data.startswith(_WAL) else data[:_HEAD].lstrip(_BEFORE)
+    return start.startswith(_SQLITE) and start[_VAULT_AT:].startswith(_VAULT)
 
 
 def _find(data: bytes, depth: int) -> Iterator[Piece]:

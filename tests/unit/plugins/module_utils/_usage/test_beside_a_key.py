@@ -17,13 +17,14 @@ import json
 import sqlite3
 import struct
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _exports
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, evidence_gathering
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, embedded, evidence_gathering
 
 ENCRYPTS, SIGNS = "keyUsage = keyEncipherment", "keyUsage = digitalSignature, keyEncipherment"
 NAME = "beside.any"
@@ -421,3 +422,17 @@ def test_another_database_may_hide_a_certificate(workshop, host: Host) -> None:
     assert host.judge(database(workshop, 0)).startswith("EvidenceNotReadable")
     (workshop.folder / f"database-{0x6B6F7631}").unlink(missing_ok=True)
     assert host.judge(bytes(512) + database(workshop)).startswith("EvidenceNotReadable")
+
+
+@pytest.mark.parametrize(("application_id", "is_damaged"), [(0x6B6F7631, False), (1, True)])
+def test_only_the_write_ahead_log_of_a_vault_may_have_cut_certificates(workshop, host, application_id, is_damaged):
+    """The vault is open while provisioned_keys looks for evidence."""
+    host.certificate()
+    path = workshop.folder / f"open-{application_id}"
+    with closing(sqlite3.connect(path, isolation_level=None)) as connection:
+        connection.executescript(f"PRAGMA application_id = {application_id}; PRAGMA journal_mode = WAL")
+        connection.execute("CREATE TABLE object (content BLOB)")
+        encoded = base64.b64encode(der(workshop, workshop.folder / "ca.pem"))
+        connection.executemany("INSERT INTO object VALUES (?)", [(encoded * count,) for count in range(1, 20)])
+        log = path.with_name(f"{path.name}-wal").read_bytes()
+    assert any(isinstance(piece, embedded.Damaged) for piece in embedded.find(log)) is is_damaged
