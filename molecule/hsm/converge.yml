@@ -42,7 +42,7 @@
           - __keyops_provisioned.archived.results | map(attribute='changed') | unique == [from_nothing]
           - __keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
           - __keyops_provisioned.archived.results | length == keyops_keys | keyops.lifecycle.key_options('key_archive') | length
-        fail_msg: "{{ {'tokens': __keyops_made_tokens, 'generated': __keyops_provisioned.generated, 'archived': __keyops_provisioned.archived} | to_nice_yaml }}"
+        fail_msg: "{{ {'tokens': __keyops_made_tokens, 'provisioned': __keyops_provisioned} | to_nice_yaml }}"
         quiet: true
       vars:
         from_nothing: "{{ before | selectattr('path', 'search', 'token[.]object$') | length == 0 }}"
