@@ -143,7 +143,7 @@ def _merge_archived(first: dict, second: dict) -> dict:
 def _combine(done: Mapping[str, dict]) -> dict:
     """The task's result. Two modules report a lost key, and it is named once."""
     lists = {name: [item for part in done.values() for item in part.get(name) or ()] for name in ("diff", "warnings")}
-    result = {
+    result: dict = {
         "changed": any(part["changed"] for part in done.values()),
         **{name: {member: value for member, value in part.items() if member != "diff"} for name, part in done.items()},
         **{name: items for name, items in lists.items() if items},
