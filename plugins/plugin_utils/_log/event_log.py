@@ -38,6 +38,8 @@ if TYPE_CHECKING:
 #: Seconds to try for a number before giving up.
 PATIENCE = 120.0
 
+_PREFIX = "events/"
+
 #: Seconds between the questions for an event that exists and cannot be read. It was destroyed, unless the server that
 #: answers was the leader until just now: it may still answer from its past, and the chain would break over that.
 _STALE_PAUSES = (0, 0.1, 0.4, 1, 3)
@@ -71,9 +73,9 @@ def require_open(vault: Vault) -> None:
 
     For who is about to write a key and then its event: the event needs the end of the log, which is looked for here.
     """
-    end = _find_end(vault, Head(0, ZEROS))
+    end = _catch_up(vault, _seen.get(vault))
     _require_here(moved_vault.move_of(vault, end.content))
-    _seen[vault] = end
+    _keep(vault, end)
 
 
 def _require_here(move: moved_vault.Move | None) -> None:
@@ -175,13 +177,13 @@ def verify(
 def _claim(vault: Vault, content: Callable[[_End], bytes]) -> Head:
     deadline = clock.monotonic() + PATIENCE
     seen = _seen.pop(vault, None)
-    end = seen or _find_end(vault, Head(0, ZEROS))
+    end = seen if seen and seen.head.number >= vault.recall_end(_PREFIX) else _catch_up(vault, seen)
     # What was seen a while ago may be far behind: who loses from there looks for the end.
     for attempt in itertools.count(3 if seen else 0):
         data = content(end)
         claimed = Head(end.head.number + 1, canonical.hash_bytes(data))
         if vault.create({paths.event(claimed.number): data}):
-            _seen[vault] = _End(claimed, data)
+            _keep(vault, _End(claimed, data))
             return claimed
         if clock.monotonic() > deadline:
             raise VaultUnavailable(f"the event log was too busy for {PATIENCE:.0f} seconds; run again")
@@ -189,6 +191,21 @@ def _claim(vault: Vault, content: Callable[[_End], bytes]) -> Head:
         clock.sleep(random.uniform(0, 0.001 * 2 ** min(attempt, 5)))  # noqa: S311
         end = _find_behind(vault, Head(claimed.number, end.head.digest), attempt)
     raise AssertionError("unreachable")
+
+
+def _keep(vault: Vault, end: _End) -> None:
+    _seen[vault] = end
+    vault.share_end(_PREFIX, end.head.number)
+
+
+def _catch_up(vault: Vault, seen: _End | None) -> _End:
+    """The end, searched from the last event that this task or another worker has seen, if the vault still has that."""
+    number = max(vault.recall_end(_PREFIX), seen.head.number if seen else 0)
+    found = vault.read([paths.event(number), paths.event(number + 1)]) if number else {}
+    if not found or (content := found.get(paths.event(number))) is None:
+        return _find_end(vault, Head(0, ZEROS))
+    head = Head(number, canonical.hash_bytes(content))
+    return _find_end(vault, head) if len(found) > 1 else _End(head, content)
 
 
 def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:

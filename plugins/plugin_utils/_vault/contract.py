@@ -123,6 +123,14 @@ class Vault(ABC):
         """
         return
 
+    def share_end(self, prefix: str, number: int) -> None:
+        """Tell the other workers of this play where a numbered series ends, if searching for that is expensive."""
+        return
+
+    def recall_end(self, prefix: str) -> int:
+        """The highest number that a worker has shared, or 0. It is only a hint where to start the search."""
+        return 0
+
     def release_memory(self) -> None:
         """Drop what is cached: for a long task that does not come back to the objects it has used."""
         return

@@ -73,6 +73,18 @@ class OpenBaoVault(Vault):
         self._refuse_unless_writable("created")
         self._know_engine()
 
+    def share_end(self, prefix: str, number: int) -> None:
+        """As in the contract."""
+        if number > self.recall_end(prefix):
+            token_cache.keep(self._name_end(prefix), number)
+
+    def recall_end(self, prefix: str) -> int:
+        """As in the contract."""
+        return token_cache.recall(self._name_end(prefix)) or 0
+
+    def _name_end(self, prefix: str) -> str:
+        return f"{self._server.options.digest} {self._mount}/{prefix} end"
+
     def warnings(self) -> Paths:
         """As in the contract."""
         return self._server.warnings()

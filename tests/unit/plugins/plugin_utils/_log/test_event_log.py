@@ -197,6 +197,21 @@ def test_a_task_looks_for_the_end_of_the_log_once(filled, monkeypatch):
     assert kinds(verify(filled)) == []
 
 
+@pytest.mark.parametrize("shared", [1, 9, 10, 11, 500])
+def test_another_workers_end_is_only_a_hint(filled, monkeypatch, shared):
+    monkeypatch.setattr(filled, "recall_end", lambda prefix: shared)
+    assert say(filled).number == 11
+    assert kinds(verify(filled)) == []
+
+
+def test_a_shared_end_spares_the_search(filled, monkeypatch):
+    ends = {"events/": 10}
+    monkeypatch.setattr(filled, "recall_end", ends.get)
+    monkeypatch.setattr(filled, "share_end", ends.__setitem__)
+    monkeypatch.setattr(MemoryVault, "_exists", None)
+    assert [say(filled).number for _turn in range(2)] == [11, 12]
+
+
 def test_the_next_number_claimed_by_somebody(filled):
     filled.create({paths.event(11): b"mine", paths.event(12): b"mine too"})
     assert say(filled).number == 13
