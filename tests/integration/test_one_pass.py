@@ -161,4 +161,5 @@ def test_mistakes_in_the_variables_are_named(fleet):
     failures = dict(re.findall(r"^fatal: \[(\w+)\]: (.*)", done.text, re.MULTILINE))
     assert all("keyops_keys: " in failures[name] for name in ("null", "dictionary", "text")), done.text
     assert "keyops_issuer: it must be a dictionary" in failures["kind"]
+    assert '"error_class": "OptionError"' in failures["kind"] and "caused by" not in done.text
     assert "the CA with the key" in failures["passphrase"] and set(done.calls) == {"passphrase"}

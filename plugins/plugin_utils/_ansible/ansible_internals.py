@@ -10,6 +10,8 @@
 - ``_configure_module`` puts the options into the module. After it nobody needs them in clear, and ``ANSIBLE_DEBUG``
   prints them.
 - ``_is_pipelining_enabled`` decides whether the module goes through a pipe or lies in a file on the host.
+- ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19 an error there is printed three times, with source
+  code of the role. So the error of one of our filters or lookups becomes an ordinary failure of the task.
 - ``hostvars.raw_get`` gives a host's variables as they were written, so that no value is evaluated for its name.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
 - ``Task.get_ds`` has a task as it was written, and ``_parent`` leads to its play.
@@ -28,8 +30,12 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output
+
+_OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
+#: The only member of an option that could not be evaluated.
+_UNEVALUATED = "__keyops_unevaluated"
 
 
 class ModuleRunner(ActionBase):
@@ -37,6 +43,16 @@ class ModuleRunner(ActionBase):
 
     #: The warnings of each output that went through the filter.
     _filtered: list[list[str]]
+
+    @classmethod
+    def finalize_task_arg(cls, *arguments: Any, **named: Any) -> Any:
+        """The value of an option, or a note for ``require_evaluated``."""
+        try:
+            return super().finalize_task_arg(*arguments, **named)
+        except AnsibleError as error:
+            if failure := _OWN_PLUGIN_FAILED.search(str(error)):
+                return {_UNEVALUATED: failure[1]}
+            raise
 
     def run_module(self, name: str, options: dict, task_vars: dict) -> dict:
         """The result of the module ``name`` on the task's host."""
@@ -68,6 +84,13 @@ class ModuleRunner(ActionBase):
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
         return module_style == "new"
+
+
+def require_evaluated(options: Mapping[str, Any]) -> None:
+    """Raise OptionError with the message of the filter or lookup that failed in one of a task's options."""
+    for value in options.values():
+        if isinstance(value, Mapping) and _UNEVALUATED in value:
+            raise OptionError(str(value[_UNEVALUATED]))
 
 
 def _read_text(warning: Any) -> str:

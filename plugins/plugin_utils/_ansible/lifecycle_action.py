@@ -45,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     ModuleRunner,
     is_in_lockstep,
     is_loaded,
+    require_evaluated,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
@@ -98,6 +99,7 @@ class LifecycleAction(ModuleRunner):
         super().run(tmp, task_vars)
         try:
             with contextlib.ExitStack() as vaults:
+                require_evaluated(self._user_options)
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()
