@@ -37,8 +37,11 @@
           {% if audit.status %}
           Archived keys: {{ audit.status.counts.recoverable }} recoverable, {{ audit.status.counts.not_recoverable }} not recoverable.
           {% endif %}
+          {% for note in audit.notes %}
+          Note: {{ note }}
+          {% endfor %}
           {% for row in audit.findings[:10] %}
-          {{ row.severity }} {{ row.id }} {{ row.host or 'vault' }}:{{ row.place }}: {{ row.title }}
+          {{ row.severity }} {{ row.id }} {{ [row.host or 'vault', row.place] | select | join(':') }}: {{ row.title }}
           {% endfor %}
           {{ (total - 10) ~ ' more finding(s) are in the report.' if total > 10 else '' }}
       run_once: true

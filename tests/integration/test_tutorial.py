@@ -83,6 +83,7 @@ def test_the_tutorial_from_the_built_files(clone: Path, environment: dict[str, s
     assert "KeyLost" in lost
     assert "Meet me at noon." in recovered
     assert "KL003" in audited and "KL009" in audited
+    assert re.search("Note: .* were not checked: .*badkeys", audited)
     assert "tls.key.bak" in (tmp_path / "home/keyops-tutorial/keyops-audit/report.html").read_text()
 
 
