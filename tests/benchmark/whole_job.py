@@ -60,7 +60,10 @@ class Bench:
         job = Job(fleet, keys, self._ca)
         vault = self._create_vault(backend, job.folder)
         playbooks = {**_PROVISION, ROTATE: "keyops.lifecycle.rotate"} if keys == 2 else _PROVISION
-        runs = _run(OURS, job, job.write_our_inventory(vault, self._groups), playbooks, rows)
+        inventory = job.write_our_inventory(vault, self._groups)
+        runs = _run(OURS, job, inventory, playbooks, rows)
+        if rows and keys == 2:
+            rows.print_lines(runs[AGAIN], play(OURS, _PROVISION[AGAIN], {"keyops_hosts": "host1"}, False, inventory))
         with open_vault(vault, True) as opened:
             archived = len({name.split("/")[1] for name in opened.list("records/")})
         if archived != len(fleet.hosts) * keys // 2:
@@ -107,8 +110,9 @@ def _run(side: Side, job: Job, inventory: list[Path], playbooks: dict[str, str],
 
 def measure(bench: Bench, options: argparse.Namespace) -> None:
     """Measure each setting, and print its rows at once."""
-    # Untimed runs over one host compile the Python files of both sides. They are also the baseline of the line count.
-    single = {vault: bench.run_ours(Fleet("1"), 2, vault)[AGAIN] for vault in options.vault}
+    # Untimed runs over one host compile the Python files of both sides.
+    for vault in options.vault:
+        bench.run_ours(Fleet("1"), 2, vault)
     if options.peer:
         bench.run_peer(Fleet("1"), 2)
     by_size: dict[str, dict[int, Runs]] = {vault: {} for vault in options.vault}
@@ -120,10 +124,7 @@ def measure(bench: Bench, options: argparse.Namespace) -> None:
         for keys in options.keys or ((2, 10) if len(fleet.hosts) <= 10 else (2,)):
             peer = bench.run_peer(fleet, keys, Rows(fleet, keys, "peer", ping)) if ping and options.peer else None
             for vault in options.vault:
-                rows = Rows(fleet, keys, vault, ping, peer)
-                runs = bench.run_ours(fleet, keys, vault, rows)
-                if keys == 2:
-                    rows.print_lines(runs[AGAIN], single[vault])
+                runs = bench.run_ours(fleet, keys, vault, Rows(fleet, keys, vault, ping, peer))
                 if keys == 2 and fleet.name != SSH:
                     by_size[vault][len(fleet.hosts)] = runs
     for vault, sizes in by_size.items():
