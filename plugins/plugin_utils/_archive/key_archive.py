@@ -114,22 +114,30 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
         event_log.require_open(task.vault)
     written: dict[str, Record] = {}
     if not task.check_mode:
-        written = _add_certificates(task, [item for item in wanted if item.revision], _note(warnings))
-        wanted = [item for item in wanted if not item.revision]
-        for start in range(0, len(wanted), CHUNK):
-            chunk, opened = wanted[start : start + CHUNK], reply.relay.get("opened", [])
-            written.update(_store_keys(task, groups, recipients, chunk, _note(warnings), opened))
-        warnings += lost_keys.note(  # 7
-            task.vault,
-            task.host,
-            {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)},
-            expected,
-        )
+        written = _store(task, groups, recipients, wanted, _note(warnings), reply.relay.get("opened", []))
+        belonging = {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)}
+        warnings += lost_keys.note(task.vault, task.host, belonging, expected)  # 7
     result: dict = {**archive_results.make_result(decisions, written), "warnings": warnings}
     lost = expected.including(lost_keys.read_receipted(reply)).find_lost(result["results"])
     with task.log.refusals_recorded("archive", sorted(set(lost.values()))):  # 8
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
     return result
+
+
+def _store(
+    task: ControllerTask,
+    groups: tuple[RecoveryGroup, ...],
+    recipients: Mapping[str, KemRecipient],
+    wanted: list[Decision],
+    note: str,
+    opened: list[str],
+) -> dict[str, Record]:
+    """The new records by key ID: of the keys with a new certificate, and of the new keys."""
+    written = _add_certificates(task, [item for item in wanted if item.revision], note)
+    new = [item for item in wanted if not item.revision]
+    for start in range(0, len(new), CHUNK):
+        written.update(_store_keys(task, groups, recipients, new[start : start + CHUNK], note, opened))
+    return written
 
 
 def _store_keys(

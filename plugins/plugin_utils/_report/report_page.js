@@ -1,5 +1,6 @@
+// Copyright: keyops.lifecycle contributors. SPDX-License-Identifier: GPL-3.0-or-later
 "use strict";
-// Filters and sorts the tables that are there; it makes no element from any value. Copyright: see the collection.
+// Filters and sorts the tables that are there; it makes no element from any value.
 (() => {
   const collator = new Intl.Collator("en", { numeric: true });
 
