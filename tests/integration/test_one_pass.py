@@ -152,6 +152,14 @@ def test_a_ca_on_another_host_signs_for_all_and_a_refusal_fails_one(fleet, strat
     fleet.check_certified("c")
 
 
+def test_rotate_names_a_mistyped_option_and_passes_a_host_without_keys(fleet):
+    fleet.add("typo")[0]["usgae"] = "signature"
+    fleet.add("absent", keyops_keys=[{"key": f"{fleet.folder}/gone.key", "state": "absent"}])
+    done = fleet.run("keyops.lifecycle.rotate")
+    assert re.findall(r"^fatal: \[(\w+)\].*did you mean usage", done.text, re.MULTILINE) == ["typo"], done.text
+    assert "caused by" not in done.text and re.search(r"^absent .* failed=0", done.text, re.MULTILINE)
+
+
 def test_mistakes_in_the_variables_are_named(fleet):
     for name, value in (("null", None), ("dictionary", {}), ("text", "")):
         fleet.add(name, keyops_keys=value)

@@ -20,7 +20,7 @@
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_rotation
-  when: __keyops_rotation_keys | length > 0
+  when: keyops_keys != [] and (keyops_rotate_only | length == 0 or __keyops_rotation_keys | length > 0)
 
 - name: Rotate
   ansible.builtin.include_tasks: rotate.yml
