@@ -13,7 +13,8 @@ short_description: Find mistakes in the variables of a play's hosts
 version_added: 1.0.0
 description:
   - Warns about unknown variables with the prefix C(keyops_), and suggests the closest known name. Also warns about
-    encryption keys in C(keyops_keys) that will not be archived although C(archive) is not false.
+    encryption keys in C(keyops_keys) that will not be archived although C(archive) is not false, and about a value
+    of C(-e) that was cut at a space.
   - Runs on the controller only, and never shows the values of variables. Run it once for all hosts (C(run_once)).
   - The collection's roles and playbooks run this check last. If C(keyops_strict) is true, they run it first and fail on
     a mistake before anything changes. The check is skipped in a role that another role of the collection includes.

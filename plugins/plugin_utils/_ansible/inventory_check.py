@@ -6,7 +6,7 @@
 
 - a name with this collection's prefix that the collection does not know, or sets itself;
 - an encryption key that nobody archives, without ``archive: false`` beside it;
-- an owner's name that YAML took for a number, which is a warning only.
+- an owner's name that YAML took for a number, and a value of ``-e`` that was cut at a space; these are warnings only.
 
 Only what says whether a key is archived is evaluated; no value is shown.
 """
@@ -24,6 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 #: Hosts or keys that a message names.
 _NAMED = 3
 _OWNER = "keyops_key_owner"
+#: Where Ansible puts the words of ``-e`` that belong to no variable. They are not shown: they may be part of a secret.
+_STRAY_WORDS = "_raw_params"
+_CUT = """A value of -e was cut at its first space. Quote it twice, as in -e "keyops_reason='disk failed'"."""
 
 
 @dataclass(frozen=True)
@@ -71,6 +74,7 @@ def run(task: ControllerTask, hosts: Sequence[Host]) -> dict:
     if texts and (task.params["strict"] or any(_is_strict(host) for host in hosts)):
         raise InventoryMistake(f"{' '.join(texts)} With keyops_strict this is an error.")
     warnings = [*texts, *(f"{text} ({_list_first(on)})" for text, on in unquoted.items())]
+    warnings += [_CUT] if any(_STRAY_WORDS in host.variables for host in hosts) else []
     return {"changed": False, "results": [asdict(mistake) for mistake in (*unknown, *unarchived)], "warnings": warnings}
 
 

@@ -92,3 +92,12 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
     assert set(re.findall(r"(keyops_\w+) \(localhost\)", text)) == {"keyops_switched", "keyops_rotation"}
     assert "InventoryMistake" in text and "PolicyError" in text and not (tmp_path / "a.key").exists()
     assert (tmp_path / "b.key").exists(), "a written null means no policy"
+
+
+@pytest.mark.parametrize(("value", "is_cut"), [("keyops_reason=disk broke", True), ("keyops_reason='a disk'", False)])
+def test_a_value_that_was_cut_at_a_space_gets_a_warning(tmp_path: Path, value: str, is_cut: bool) -> None:
+    play = {"hosts": "localhost", "gather_facts": False, "tasks": [{CHECK: None}]}
+    (tmp_path / "play.json").write_text(json.dumps([play]))
+    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", value]
+    text = subprocess.check_output(command, cwd=tmp_path, stderr=subprocess.STDOUT, text=True, timeout=300)
+    assert ("was cut" in text) is is_cut and "broke" not in text
