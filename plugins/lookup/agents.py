@@ -62,7 +62,8 @@ class LookupModule(LookupBase):
 def _read_agents(folder: Path) -> list[dict]:
     if not folder.is_dir():
         raise AnsibleLookupError(
-            f"agents: {folder} is not a directory; create it and save each agent's agent.yml there as NAME.yml"
+            f"agents: {folder} is not a directory; correct the path in keyops_recovery_groups, or create it and "
+            "save each agent's agent.yml there as NAME.yml"
         )
     # What an editor leaves beside them is none.
     files = sorted(path for path in folder.iterdir() if not path.name.startswith(".") and not path.name.endswith("~"))

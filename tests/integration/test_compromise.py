@@ -273,6 +273,7 @@ def test_the_playbook_replaces_a_decryption_key_whose_old_mail_still_opens(fleet
     assert second.returncode == 0, second.stdout[-3000:] + second.stderr
     assert stolen not in {key_id(path) for path in fleet.directory.glob("web?/mail.key*")}
     assert "can decrypt all data" in (fleet.directory / "report").read_text()
+    assert "-e keyops_request_key_ids=" in (fleet.directory / "report").read_text()
     request_id = fleet.scene.ask(web1.host, [stolen])
     for agent in fleet.scene.agents[:2]:
         agent.approve(fleet.scene.vault_path, request_id, "web1")

@@ -161,11 +161,13 @@ def check_id(value: str, option: str) -> str:
     if "REDACTED" in value:
         raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
     if not re.fullmatch("[0-9a-f]{64}", value):
+        source = (
+            "The playbook request prints the full ID, and so does agents once the request is approved"
+            if option == "request_id"
+            else "Full key IDs are in the audit's audit.json, and in the output of status with -e keyops_find=PREFIX"
+        )
         raise OptionError(
-            f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. Whole key IDs "
-            "are "
-            "in the audit's audit.json and in the output of status with -e keyops_find=PREFIX; a request ID is in the "
-            "output of request"
+            f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. {source}"
         )
     return value
 

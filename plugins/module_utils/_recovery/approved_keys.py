@@ -118,7 +118,8 @@ def open_with_quorum(case: Case) -> Opened:
         WrongKeyRecovered: when a quorum opened something, and it never was this key.
     """
     problems: list[KeyopsError] = []
-    missing: list[str] = []
+    # By group name: the approvals still needed in the record that is nearest to a quorum, and who has given one.
+    missing: dict[str, tuple[int, str]] = {}
     for record in sorted(case.records, key=lambda item: -item.number):
         if record.key_owner != case.request.key_owner:
             problems.append(ShareMismatch(f"record {record.number} names a different key owner than the request"))
@@ -127,13 +128,15 @@ def open_with_quorum(case: Case) -> Opened:
             tally = _count_approvals(case, record, group, problems)
             shares = list(tally.votes.values())
             if not tally.has_quorum:
-                missing.append(_explain_missing(record, group, shares))
+                needed = group.threshold - len(shares)
+                if group.name not in missing or needed < missing[group.name][0]:
+                    missing[group.name] = (needed, _explain_missing(group, shares))
                 continue
             try:
                 return _open(case, record, group, shares, problems)
             except (RecoveryError, FormatError, KeyUnreadable) as error:
                 problems.append(error)
-    raise _choose_failure(case, problems, missing)
+    raise _choose_failure(case, problems, [text for _needed, text in missing.values()])
 
 
 def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
@@ -241,11 +244,11 @@ def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[st
     raise OpenError(f"no agent has released the session key of this key: {'; '.join(failed)}")
 
 
-def _explain_missing(record: Record, group: RecordedGroup, shares: list[_Voice]) -> str:
+def _explain_missing(group: RecordedGroup, shares: list[_Voice]) -> str:
     approved = [agent.name for agent, _share, _key in shares]
     others = [agent.name for agent in group.agents if agent.name not in approved]
     return (
-        f"group {group.name!r} (record {record.number}) has {len(approved)} of {group.threshold} approvals"
+        f"group {group.name!r} has {len(approved)} of {group.threshold} approvals"
         f" (approved: {', '.join(approved) or 'nobody'}; no valid approval: {', '.join(others) or 'nobody'})"
     )
 

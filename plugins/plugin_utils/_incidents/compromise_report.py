@@ -15,6 +15,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 Section = tuple[str, Sequence[str]]
 _SHOWN = 3
 
+_RECOVERABLE = (
+    "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
+    "with -e keyops_request_key_ids={}"
+)
+
 
 def write_lines(sections: Iterable[Section]) -> list[str]:
     """The sections that have lines; hosts' texts in them are escaped."""
@@ -31,10 +36,10 @@ def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
             yield f"key {key_id[:16]}: not archived. The thief can do whatever its certificates allow."
             continue
         last = found.key.revisions[-1]
-        archive = "It stays recoverable" if found.is_recoverable else "Today's agents CANNOT recover it"
+        archive = _RECOVERABLE.format(key_id) if found.is_recoverable else "Today's agents CANNOT recover it"
         yield (
             f"key {key_id[:16]} of {last.key_owner} ({last.host}:{last.place}): the thief can decrypt all data "
-            f"that was ever encrypted to it, backups included. {archive}; encrypt that data again."
+            f"that was ever encrypted to it, backups included. Encrypt that data again. {archive}."
         )
 
 

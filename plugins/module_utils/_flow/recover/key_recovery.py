@@ -192,7 +192,8 @@ def _read_item(item: dict, on_tokens: Any, new_folder: str) -> _Wanted:
         return _Wanted(key_id, path, item)
     if existing.key_id != key_id:
         raise KeyExists(
-            f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; give another path"
+            f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; give another path. "
+            "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}"
         )
     return _Wanted(key_id, path, item, present=True)
 

@@ -127,6 +127,19 @@ def test_one_approval_is_no_quorum_and_says_who_is_missing(scene: story.Scene) -
     assert not (host.folder / "mail.key").exists()
 
 
+def test_of_several_revisions_the_nearest_to_a_quorum_is_named(scene: story.Scene) -> None:
+    host = scene.machine("mail1")
+    key_id = scene.generate(host)
+    scene.archive(host)
+    scene.archive(host, recovery_groups=scene.groups(threshold=3))
+    lose(host)
+    request_id = scene.ask(host, [key_id])
+    scene.agents[0].approve(scene.vault_path, request_id, "mail1")
+    with pytest.raises(QuorumNotReached) as raised:
+        scene.recover(host, request_id, key_id)
+    assert str(raised.value).count("approvals") == 1 and "1 of 2" in str(raised.value)
+
+
 def test_a_group_of_which_every_agent_can_open(scene: story.Scene) -> None:
     host = scene.machine("mail1")
     key_id = scene.generate(host)
