@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+EVENTS = "events/"
+
 #: Every folder, in the order in which objects may appear: nothing comes before what it names or what forbids its use,
 #: and the event of what was done comes last.
 FOLDERS = (
@@ -94,7 +96,7 @@ def takeover(predecessor_id: str, agent_id: str, number: int) -> str:
 
 
 def event(number: int) -> str:
-    return f"events/{number:012d}"
+    return f"{EVENTS}{number:012d}"
 
 
 def signing_key(key_id: str) -> str:

@@ -19,7 +19,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
 
-PREFIX = paths.event(0).rsplit("/", 1)[0] + "/"
 PAGE = 1000
 
 
@@ -76,7 +75,7 @@ class Check:
 
     def take(self, path: str, content: bytes) -> None:
         self._about = f"{path} {canonical.hash_bytes(content)}"
-        name = path[len(PREFIX) :]
+        name = path[len(paths.EVENTS) :]
         if not re.fullmatch("[0-9]{12}", name) or int(name) == 0:
             self._report("misplaced", 0, f"{path} is not a valid event name; this collection did not write it")
             return

@@ -38,8 +38,6 @@ if TYPE_CHECKING:
 #: Seconds to try for a number before giving up.
 PATIENCE = 120.0
 
-_PREFIX = "events/"
-
 #: Seconds between the questions for an event that exists and cannot be read. It was destroyed, unless the server that
 #: answers was the leader until just now: it may still answer from its past, and the chain would break over that.
 _STALE_PAUSES = (0, 0.1, 0.4, 1, 3)
@@ -167,9 +165,9 @@ def verify(
 
     expected = tuple(expected_heads)
     check = event_check.Check(signing_certificates, since, {head.number for head in expected})
-    for path, content in paging.walk_objects(vault, event_check.PREFIX, event_check.PAGE):
+    for path, content in paging.walk_objects(vault, paths.EVENTS, event_check.PAGE):
         check.take(path, content)
-    for path in vault.strangers(event_check.PREFIX):
+    for path in vault.strangers(paths.EVENTS):
         check.stranger(path)
     return event_check.LogReport(tuple(check.events), check.head, (*check.problems, *check.cut_off(expected)))
 
@@ -177,7 +175,7 @@ def verify(
 def _claim(vault: Vault, content: Callable[[_End], bytes]) -> Head:
     deadline = clock.monotonic() + PATIENCE
     seen = _seen.pop(vault, None)
-    end = seen if seen and seen.head.number >= vault.recall_end(_PREFIX) else _catch_up(vault, seen)
+    end = seen if seen and seen.head.number >= vault.recall_end(paths.EVENTS) else _catch_up(vault, seen)
     # What was seen a while ago may be far behind: who loses from there looks for the end.
     for attempt in itertools.count(3 if seen else 0):
         data = content(end)
@@ -195,12 +193,12 @@ def _claim(vault: Vault, content: Callable[[_End], bytes]) -> Head:
 
 def _keep(vault: Vault, end: _End) -> None:
     _seen[vault] = end
-    vault.share_end(_PREFIX, end.head.number)
+    vault.share_end(paths.EVENTS, end.head.number)
 
 
 def _catch_up(vault: Vault, seen: _End | None) -> _End:
     """The end, searched from the last event that this task or another worker has seen, if the vault still has that."""
-    number = max(vault.recall_end(_PREFIX), seen.head.number if seen else 0)
+    number = max(vault.recall_end(paths.EVENTS), seen.head.number if seen else 0)
     found = vault.read([paths.event(number), paths.event(number + 1)]) if number else {}
     if not found or (content := found.get(paths.event(number))) is None:
         return _find_end(vault, Head(0, ZEROS))
