@@ -20,6 +20,7 @@
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_rotation
+  # Without the filter where possible: Ansible prints a filter's error in a condition three times.
   when: keyops_keys != [] and (keyops_rotate_only | length == 0 or __keyops_rotation_keys | length > 0)
 
 - name: Rotate
