@@ -6,11 +6,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    host_patterns,
+    inventory_check,
+    variable_names,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate, variables_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.inventory_check import Host, run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.inventory_check import Host
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
@@ -24,10 +30,18 @@ class ActionModule(LifecycleAction):
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
-        names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
+        if task.params["pattern"] is None:
+            names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
+            return inventory_check.run(task, list(self._read_hosts(names)))
+        if task.params["variables"]:
+            inventory_check.require_variables(task.params["variables"], self._read_hosts(task.hosts))
+        host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
+        return {"changed": False, "results": []}
+
+    def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         of_play = self._task.get_play().vars.keys() - variable_names.list_of_playbooks()
-        hosts = variables_of(names, self._variables)
-        return run(task, [self._read_host(name, variables, own | of_play) for name, variables, own in hosts])
+        for name, variables, own in variables_of(names, self._variables):
+            yield self._read_host(name, variables, own | of_play)
 
     def _read_host(self, name: str, variables: dict, given: set[str]) -> Host:
         # The credentials for keyops_vault exist only after the role vault has run, and that role generates no keys.

@@ -40,20 +40,7 @@ _value:
   elements: str
 """
 
-from collections.abc import Iterable
-
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
-
-
-def unknown_names(typed: Iterable[object], known: Iterable[object]) -> list[str]:
-    """A match that differs only in case, white space or the domain is preferred."""
-    names = set(map(str, known))
-    return [name + _find_nearest(name, names) for name in map(str, typed) if name not in names]
-
-
-def _find_nearest(typed: str, names: set[str]) -> str:
-    alike = sorted(name for name in names if typed.strip().lower() in (name.lower(), name.lower().partition(".")[0]))
-    return f" (did you mean {alike[0]}?)" if alike else suggest(typed, names)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 
 class FilterModule:
@@ -61,4 +48,4 @@ class FilterModule:
 
     def filters(self) -> dict:
         """Name to function."""
-        return {"unknown_names": unknown_names}
+        return {"unknown_names": list_unknown}

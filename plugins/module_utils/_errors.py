@@ -59,7 +59,7 @@ class AlgorithmError(OptionError):
 
 
 class InventoryMistake(OptionError):
-    """The hosts' variables contain mistakes, which keyops_strict treats as errors."""
+    """A playbook has no host to work on, or the hosts' variables contain mistakes and keyops_strict is set."""
 
 
 class PolicyError(OptionError):

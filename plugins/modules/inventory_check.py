@@ -28,6 +28,18 @@ options:
     type: list
     elements: str
     default: []
+  pattern:
+    description:
+      - A host pattern. Instead of looking for other mistakes, the module then checks that a later play over this
+        pattern has something to do. It fails if no host matches, or if a name in the pattern is not a host or a group.
+    type: str
+    version_added: 1.0.0
+  variables:
+    description: With O(pattern), the module also fails unless a host of the inventory has all these variables.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes
@@ -79,6 +91,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 ARGUMENT_SPEC = {
     "strict": {"type": "bool", "default": False},
     "hosts": {"type": "list", "elements": "str", "default": []},
+    "pattern": {"type": "str"},
+    "variables": {"type": "list", "elements": "str", "default": []},
 }
 
 

@@ -78,6 +78,22 @@ def run(task: ControllerTask, hosts: Sequence[Host]) -> dict:
     return {"changed": False, "results": [asdict(mistake) for mistake in (*unknown, *unarchived)], "warnings": warnings}
 
 
+def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
+    """Raise InventoryMistake unless a host has all these variables. A mistyped name may be why, so those are listed."""
+    unknown: dict[str, list[str]] = {}
+    for host in hosts:
+        if all(name in host.variables for name in names):
+            return
+        for name in variable_names.find_unknown(host.variables, host.given):
+            unknown.setdefault(name, []).append(host.name)
+    missing = (
+        f"No host has {' and '.join(names)}. Define {'them' if len(names) > 1 else 'it'} in the inventory, or in its "
+        "group_vars or host_vars; a collection's playbook does not read those of your playbook directory."
+    )
+    mistyped = [variable_names.describe_unknown(name, _list_first(on)) for name, on in unknown.items()]
+    raise InventoryMistake(" ".join([missing, *mistyped]))
+
+
 def _is_strict(host: Host) -> bool:
     # A play asks its first host whether to be strict, and the others may differ.
     is_named = "keyops_strict" in host.variables
@@ -111,12 +127,11 @@ def _report_unquoted(host: Host) -> list[str]:
 
 def _find_unarchived(host: Host) -> Iterator[str]:
     """The encryption keys of a host that should be archived, and that nobody archives."""
-    keys = [item for item in host.evaluated("keyops_keys") or [] if _is_to_be_archived(item)]
     groups = host.evaluated("keyops_recovery_groups")
     # Groups that cannot be evaluated are no missing ones: whatever uses them fails with the cause.
     has_groups = groups or (groups is None and host.variables.get("keyops_recovery_groups") is not None)
-    if keys and not (host.variables.get("keyops_vault") and has_groups):
-        yield from (str(item["key"]) for item in keys)
+    if not (host.variables.get("keyops_vault") and has_groups):
+        yield from (str(item["key"]) for item in host.evaluated("keyops_keys") or [] if _is_to_be_archived(item))
 
 
 def _is_to_be_archived(item: object) -> bool:

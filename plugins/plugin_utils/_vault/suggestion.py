@@ -20,6 +20,17 @@ def suggest(value: object, names: Collection[str]) -> str:
     return f" (did you mean {close[0]}?)" if close else ""
 
 
+def list_unknown(typed: Iterable[object], known: Iterable[object]) -> list[str]:
+    """The typed names that are not known, each with a suggestion. Another case, white space or domain is preferred."""
+    names = set(map(str, known))
+    return [name + _suggest_alike(name, names) for name in map(str, typed) if name not in names]
+
+
+def _suggest_alike(typed: str, names: set[str]) -> str:
+    alike = sorted(name for name in names if typed.strip().lower() in (name.lower(), name.lower().partition(".")[0]))
+    return f" (did you mean {alike[0]}?)" if alike else suggest(typed, names)
+
+
 def suggest_id(value: str, ids: Iterable[str]) -> str:
     """The same for an ID. Only a slip of a few digits is near: nobody can construct such a digest to be suggested."""
     import difflib
