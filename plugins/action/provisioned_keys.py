@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.provisioned_keys import run
 
 
@@ -22,3 +23,7 @@ class ActionModule(LifecycleAction):
     def may_make_vault(self) -> bool:
         """Only with keys to generate or archive, as in the single modules."""
         return bool(self._user_options.get("generate") or self._user_options.get("archive"))
+
+    def _validate_options(self) -> dict:
+        self._user_options = declared_keys.expand(self._user_options, self._warn)
+        return super()._validate_options()

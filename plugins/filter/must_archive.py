@@ -15,7 +15,7 @@ description:
     that rule is not enforced.
   - The role C(provision) refuses to generate such a key if it would not be archived.
 author: keyops.lifecycle maintainers (@keyops)
-positional: policy
+positional: policy, recovery_groups
 options:
   _input:
     description: The list of keys.
@@ -26,6 +26,10 @@ options:
     description: The policy, as in M(keyops.lifecycle.private_key).
     type: raw
     required: true
+  recovery_groups:
+    description: If given, only the keys that would not be archived with these groups are returned.
+    type: list
+    elements: dict
 """
 
 EXAMPLES = r"""
@@ -49,7 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
 
-def must_archive(keys: list[dict], policy: object) -> list[dict]:
+def must_archive(keys: list[dict], policy: object, recovery_groups: list | None = None) -> list[dict]:
     """The items whose usage has the rule ``archive: required``; none of keys that are to go.
 
     Raises:
@@ -68,7 +72,12 @@ def must_archive(keys: list[dict], policy: object) -> list[dict]:
         read = [(item, typed.read_listed_key(item)) for item in keys]
     except OptionError as error:
         raise AnsibleFilterError(f"must_archive: {error}") from error
-    return [item for item, key in read if key.get("usage") in required and key.get("state", "present") == "present"]
+    return [
+        item
+        for item, key in read
+        if key.get("usage") in required and key.get("state", "present") == "present"
+        if not (recovery_groups and typed.is_archived(key))
+    ]
 
 
 def _is_required(rules: Mapping) -> bool:

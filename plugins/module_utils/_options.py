@@ -465,6 +465,13 @@ PROVISIONED_KEYS: dict = {
 }
 del PROVISIONED_KEYS["keys"]
 
+#: In place of those lists. The controller makes them of it, so a host gets neither ``keys`` nor ``issuer``.
+DECLARED_KEYS: dict = {
+    "keys": {"type": "list", "elements": "dict", "no_log": True},
+    "issuer": {"type": "dict", "no_log": True},
+    "notifies": {"type": "bool", "default": False},
+}
+
 
 def list_vaults(spec: dict) -> list[str]:
     """The options that name a vault, in their order: the controller takes them out before anything reaches a host."""

@@ -20,6 +20,24 @@ description:
   - For O(serve), it only reports whether M(keyops.lifecycle.key_services) has work to do.
   - If an archived key is lost, the other keys are processed before the task fails with RV(error_class=KeyLost). If a
     certificate is refused, the other certificates are installed first. Any other failure stops the task at once.
+options:
+  keys:
+    description:
+      - The host's keys, like C(keyops_keys) of the role P(keyops.lifecycle.provision#role). Without O(recovery_groups),
+        none is archived.
+      - Use either this list, or O(generate), O(archive), O(request), O(certify) and O(serve).
+    type: list
+    elements: dict
+    version_added: 1.0.0
+  issuer:
+    description: The default issuer of O(keys), like C(keyops_issuer).
+    type: dict
+    version_added: 1.0.0
+  notifies:
+    description: Whether RV(services_outdated) covers all O(keys), and not only those that name services or copies.
+    type: bool
+    default: false
+    version_added: 1.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -50,10 +68,8 @@ author:
 EXAMPLES = r"""
 - name: Provision the keys of a host
   keyops.lifecycle.provisioned_keys:
-    generate: "{{ keyops_keys | keyops.lifecycle.key_options('private_key') }}"
-    archive: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') }}"
-    request: "{{ keyops_keys | keyops.lifecycle.key_options('csr') }}"
-    certify: "{{ keyops_keys | keyops.lifecycle.key_options('key_certificate', keyops_issuer) }}"
+    keys: "{{ keyops_keys }}"
+    issuer: "{{ keyops_issuer }}"
     key_owner: mail.example.com
     recovery_groups: "{{ keyops_recovery_groups }}"
     vault:
@@ -115,6 +131,7 @@ ARGUMENT_SPEC = {
     **_options.STATE_DIR,
     **_options.POLICY,
     **_options.PROVISIONED_KEYS,
+    **_options.DECLARED_KEYS,
 }
 
 

@@ -125,13 +125,30 @@ def test_tasks_calls_and_lines_of_each_host(fleet):
 
 def test_a_rotation_is_the_same_pass(fleet):
     fleet.add("web", keyops_issuer=fleet.issuer(days=29))
+    fleet.add("policy", keyops_issuer=fleet.issuer(days=29), keyops_policy="nist-sp800-57")
+    fleet.add("served", keyops_issuer=fleet.issuer(days=29))[1]["fullchain"] = f"{fleet.folder}/served/fullchain.pem"
+    fleet.hosts["keyless"] = {}
     assert fleet.run("keyops.lifecycle.provision").status == 0
+    (fleet.folder / "served/fullchain.pem").unlink()
     idle = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d")
-    assert (idle.status, idle.calls) == (0, {"web": 1}), idle.text
+    assert (idle.status, idle.calls) == (0, {"web": 1, "policy": 1, "served": 3}), idle.text
+    assert [(idle.count(name, "ok"), idle.count(name, "skipping")) for name in ("web", "policy")] == [(1, 1)] * 2
+    assert (fleet.folder / "served/fullchain.pem").exists()
     old = key_id(fleet.folder / "web/mail.key")
     rotated = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d", keyops_rotate_key_ids=[old])
     assert rotated.status == 0 and key_id(fleet.folder / "web/mail.key") != old, rotated.text
     fleet.check_certified("web")
+
+
+def test_a_run_evaluates_the_keys_of_a_host_once(fleet):
+    """A passphrase may come from a secret store, whose lookup is slow and audited."""
+    lookup = f"{{{{ lookup('ansible.builtin.pipe', 'echo >>{fleet.folder}/lookups; echo {PASSPHRASE}') }}}}"
+    fleet.add("web", keyops_issuer=fleet.issuer())[0]["passphrase"] = lookup
+    for _run in range(2):
+        (fleet.folder / "lookups").write_text("")
+        done = fleet.run("keyops.lifecycle.provision", keyops_strict=True)
+        assert done.status == 0, done.text
+        assert (fleet.folder / "lookups").read_text() == "\n"
 
 
 @pytest.mark.parametrize(("strategy", "calls"), [("linear", 1), ("free", 3)])

@@ -77,9 +77,8 @@ def test_secrets_are_marked(name: str) -> None:
             secret = entry["type"] == "str" and (
                 "passphrase" in option or option in credentials or option.split("_")[-1] == "pin"
             )
-            assert bool(entry.get("no_log")) == (secret or (option, entry["type"]) == ("issuer", "dict")), (
-                f"{where}.{option}"
-            )
+            is_opaque = (option, entry["type"]) == ("issuer", "dict") or (where, option) == ("provisioned_keys", "keys")
+            assert bool(entry.get("no_log")) == (secret or is_opaque), f"{where}.{option}"
             walk(entry.get("options", {}), f"{where}.{option}")
 
     walk(importlib.import_module(f"{PACKAGE}modules.{name}").ARGUMENT_SPEC, name)

@@ -21,10 +21,13 @@ What ansible-core 2.17 to 2.22 call in the same way is overridden with whatever 
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import gc
+import importlib
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -36,6 +39,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import h
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
 _UNEVALUATED = "__keyops_unevaluated"
+
+atexit.register(gc.freeze)  # no search for garbage in a process that is ending
 
 
 class ModuleRunner(ActionBase):
@@ -84,6 +89,16 @@ class ModuleRunner(ActionBase):
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
         return module_style == "new"
+
+
+def load_filters() -> None:
+    """Import this collection's filters, which Ansible loads all at once.
+
+    It loads a task's action in its main process, and then forks a worker for each host. What is not loaded by then is
+    loaded by every worker that needs it, even for the condition of a skipped task.
+    """
+    for path in (Path(__file__).parents[2] / "filter").glob("*.py"):
+        importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.filter.{path.stem}")
 
 
 def require_evaluated(options: Mapping[str, Any]) -> None:

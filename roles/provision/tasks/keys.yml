@@ -4,11 +4,9 @@
 ---
 - name: Generate, archive and certify the keys
   keyops.lifecycle.provisioned_keys:
-    generate: "{{ __keyops_wanted | keyops.lifecycle.key_options('private_key', keyops_issuer) }}"
-    archive: "{{ __keyops_archivable }}"
-    request: "{{ __keyops_wanted | keyops.lifecycle.key_options('csr') }}"
-    certify: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_certificate', keyops_issuer) }}"
-    serve: "{{ __keyops_served }}"
+    keys: "{{ __keyops_wanted }}"
+    issuer: "{{ keyops_issuer }}"
+    notifies: "{{ keyops_rotation_notify is defined }}"
     key_owner: "{{ keyops_key_owner }}"
     recovery_groups: "{{ keyops_recovery_groups }}"
     minimum_threshold: "{{ keyops_minimum_threshold }}"
@@ -19,4 +17,4 @@
   register: __keyops_provisioned
   # A lost key fails the host at the end of rest.yml, with a message that does not drown in the results.
   failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
-  when: keyops_keys != []  # the filters refuse what is not a list
+  when: keyops_keys != []  # the module refuses what is not a list

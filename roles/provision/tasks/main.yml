@@ -5,9 +5,9 @@
 # Even a skipped task costs each host time and a line of output, so all that only some hosts need is in rest.yml.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
-    strict: true
+    strict: "{{ keyops_strict }}"
   run_once: true
-  when: keyops_strict | bool
+  when: keyops_strict | bool or keyops_keys == []  # the first host decides, and one without keys cannot speak for the others
 
 - name: Provision
   block:
@@ -18,7 +18,7 @@
     - name: Run the steps that require further tasks
       ansible.builtin.include_tasks: rest.yml
       when: >-
-        (__keyops_provisioned is skipped and __keyops_prepares | bool)
+        (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_tokens != []))
         or (__keyops_provisioned is failed and __keyops_provisioned is changed)
         or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.services_outdated | default(false)
 

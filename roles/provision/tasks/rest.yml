@@ -23,7 +23,7 @@
           vars:
             keyops_certify_keys: "{{ __keyops_wanted }}"
             __keyops_waiting_rows: "{{ __keyops_waiting }}"
-            __keyops_recorded_keys: "{{ __keyops_archivable }}"
+            __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
           when: __keyops_waiting | length > 0
       always:
         - name: Update the services

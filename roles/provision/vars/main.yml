@@ -3,14 +3,13 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 __keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else keyops_keys }}"
-__keyops_archivable: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
-__keyops_served: "{{ keyops_keys | keyops.lifecycle.key_options('key_services', keyops_issuer, keyops_rotation_notify is defined) }}"
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
 # The keys that the policy wants archived, and that nobody would archive. The modules report an empty policy file.
 __keyops_unarchived: >-
-  {{ [] if keyops_policy | default(none) in [none, ''] else
-     keyops_keys | keyops.lifecycle.must_archive(keyops_policy) | map(attribute='key')
-     | difference(keyops_keys | keyops.lifecycle.key_options('key_archive') | map(attribute='key') if keyops_recovery_groups else []) }}
-__keyops_prepares: "{{ keyops_tokens != [] or __keyops_delivers | bool or __keyops_unarchived | length > 0 }}"
+  {{ [] if keyops_policy | default(none) in [none, ''] else keyops_keys | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups) }}
+# With the lookup, because Ansible evaluates every variable that an expression names, even in a branch that is not taken.
+__keyops_prepares: >-
+  {{ keyops_tokens != [] or __keyops_delivers | bool
+     or (keyops_policy is defined and lookup('ansible.builtin.vars', '__keyops_unarchived') | length > 0) }}

@@ -5,9 +5,9 @@
 # Even a skipped task costs each host time and a line of output, so the work is in rotate.yml.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
-    strict: true
+    strict: "{{ keyops_strict }}"
   run_once: true
-  when: keyops_strict | bool
+  when: keyops_strict | bool or keyops_keys == []  # the first host decides, and one without keys cannot speak for the others
 
 - name: Find the keys that are due
   keyops.lifecycle.key_rotation_info:
@@ -21,13 +21,11 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_rotation
   # Without the filter where possible: Ansible prints a filter's error in a condition three times.
-  when: keyops_keys != [] and (keyops_rotate_only | length == 0 or __keyops_rotation_keys | length > 0)
+  when: keyops_keys != [] and (keyops_rotate_only | length == 0 or query('ansible.builtin.vars', '__keyops_rotation_keys') | first | length > 0)
 
 - name: Rotate
-  ansible.builtin.include_tasks: rotate.yml
-  when: >-
-    keyops_rotation.results | default([]) | rejectattr('state', 'eq', 'current') | length > 0 or __keyops_retired | length > 0
-    or keyops_rotate_only | length > 0 or keyops_rotate_key_ids | length > 0 or keyops_policy is defined or __keyops_has_services | bool
+  ansible.builtin.include_tasks: "{{ 'rotate.yml' if __keyops_has_work | bool else 'services.yml' }}"
+  when: __keyops_has_work | bool or __keyops_has_services | bool
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -23,9 +23,7 @@
   when: __keyops_switching | bool
 
 - name: Bring the services up to date
-  ansible.builtin.include_role:
-    name: keyops.lifecycle.services
-    tasks_from: update.yml
+  ansible.builtin.import_tasks: services.yml
   when: __keyops_has_services | bool and not (__keyops_switching | bool)
 
 - name: Remove the old keys whose retention period has passed

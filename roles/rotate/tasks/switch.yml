@@ -35,9 +35,7 @@
   when: keyops_recovery_groups | length > 0 and __keyops_to_archive | length > 0 and not ansible_check_mode
 
 - name: Bring the services up to date
-  ansible.builtin.include_role:
-    name: keyops.lifecycle.services
-    tasks_from: update.yml
+  ansible.builtin.import_tasks: services.yml
   vars:
     __keyops_rotated_keys: "{{ __keyops_switch.results | selectattr('changed') | map(attribute='key') | list }}"
   when: __keyops_has_services | bool

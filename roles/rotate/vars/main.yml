@@ -37,3 +37,7 @@ __keyops_certifiable: >-
   {%- endfor -%}
   {{ items }}
 __keyops_retired: "{{ keyops_rotation.results | default([]) | map(attribute='old') | flatten | selectattr('retire') }}"
+__keyops_has_work: >-
+  {{ keyops_rotation.results | default([]) | rejectattr('state', 'eq', 'current') | length > 0 or __keyops_retired | length > 0
+     or keyops_rotate_only | length > 0 or keyops_rotate_key_ids | length > 0
+     or (keyops_policy | default(none) not in [none, ''] and keyops_keys | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups) | length > 0) }}

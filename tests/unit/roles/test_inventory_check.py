@@ -25,7 +25,8 @@ PLAYBOOKS = sorted((CHECKOUT / "playbooks").glob("*.yml"))
 def checks(tasks: list[dict]) -> bool:
     """Whether these tasks begin with the refusal and warn behind their work, before what may fail."""
     last = [task for task in tasks if "ansible.builtin.fail" not in task][-1]
-    return tasks[0].get(CHECK) == {"strict": True} and CHECK in last and last[CHECK] is None
+    refuses = tasks[0].get(CHECK) in ({"strict": True}, {"strict": "{{ keyops_strict }}"})
+    return refuses and CHECK in last and last[CHECK] is None
 
 
 @pytest.mark.parametrize("path", ROLES, ids=lambda path: path.parts[-3])
@@ -61,6 +62,33 @@ def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: 
     text = " ".join((done.stdout + done.stderr).split())
     assert "did you mean keyops_keys?" in text
     assert (done.returncode == 0, (tmp_path / "login.key").exists()) == (not strict, not strict), text
+
+
+@pytest.mark.parametrize("playbook", ["provision", "rotate"])
+def test_a_first_host_without_keys_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
+    key = {"key": f"{tmp_path}/login.key", "usage": "signature", "algorithm": "ec-p256"}
+    hosts = {"a": {}, "b": {"keyops_keys": [key], "keyops_strict": True, "keyops_polcy": "default"}}
+    common = {"ansible_connection": "local", "keyops_state_dir": f"{tmp_path}/state"}
+    (tmp_path / "hosts.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": common}}))
+    command = [
+        CHECKOUT / "tests/tools/with-env",
+        "ansible-playbook",
+        "-i",
+        "hosts.json",
+        f"keyops.lifecycle.{playbook}",
+    ]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
+    assert done.returncode == 2 and "did you mean keyops_policy?" in done.stdout, done.stdout
+    assert not re.search(r"(ok|changed): \[b\]", done.stdout)
+
+
+def test_a_playbook_without_work_names_the_mistyped_variable(tmp_path: Path) -> None:
+    (tmp_path / "inventory.json").write_text(json.dumps({"all": {"hosts": {"a": {"keyops_key": []}}}}))
+    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", "inventory.json", "keyops.lifecycle.rotate"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
+    text = " ".join((done.stdout + done.stderr).split())
+    assert done.returncode == 2 and "No host has keyops_keys" in text, text
+    assert "keyops_key (a): keyops.lifecycle has no such variable; did you mean keyops_keys?" in text
 
 
 def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> None:

@@ -32,6 +32,11 @@ def test_the_keys_that_must_be_archived(policy: object, names: list[str]) -> Non
     assert [item["key"] for item in must_archive(KEYS, policy)] == names
 
 
+@pytest.mark.parametrize(("groups", "names"), [([], ["/mail", "/files"]), ([{"name": "admins"}], ["/files"])])
+def test_with_groups_only_those_that_would_not_be_archived(groups, names):
+    assert [item["key"] for item in must_archive(KEYS, "default", groups)] == names
+
+
 @pytest.mark.parametrize(("keys", "policy"), [(KEYS, "nist"), (KEYS, None), (["/mail"], "default")])
 def test_what_is_no_policy_and_no_list_of_keys_is_an_error(keys: list, policy: object) -> None:
     with pytest.raises(AnsibleFilterError, match="must_archive: "):

@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The option keys of provisioned_keys. What each module gets of an item is tested with the filter key_options."""
+
+from __future__ import annotations
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.declared_keys import expand
+
+KEYS = [
+    {"key": "/mail.key", "usage": "key_transport", "request": {"path": "/mail.csr", "subject": "CN=mail"}},
+    {"key": "/web.key", "usage": "authentication", "reload": ["nginx"]},
+]
+GROUPS = [{"name": "admins"}]
+
+
+def list_paths(**options):
+    expanded = expand(options, pytest.fail)
+    assert not {"keys", "issuer"} & set(expanded)
+    names = ("generate", "archive", "request", "certify", "serve")
+    return [[item["key"] for item in expanded.get(name, [])] for name in names]
+
+
+def test_each_module_gets_its_keys():
+    found = list_paths(keys=KEYS, issuer={"pki": {"role": "mail"}}, recovery_groups=GROUPS)
+    assert found == [["/mail.key", "/web.key"], ["/mail.key"], ["/mail.key"], ["/mail.key"], ["/web.key"]]
+
+
+def test_nothing_is_archived_without_groups_or_certified_without_an_issuer():
+    assert list_paths(keys=KEYS, issuer={}) == [["/mail.key", "/web.key"], [], ["/mail.key"], [], ["/web.key"]]
+
+
+@pytest.mark.parametrize(("notifies", "count"), [(True, 2), ("True", 2), ("False", 1), (None, 1)])
+def test_a_notification_concerns_all_keys(notifies, count):
+    assert len(list_paths(keys=KEYS, notifies=notifies)[-1]) == count
+
+
+def test_the_single_lists_stay_as_they_are():
+    assert expand({"generate": KEYS}, pytest.fail) == {"generate": KEYS}
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"keys": KEYS, "archive": []}, "keys: it replaces archive"),
+        ({"generate": KEYS, "issuer": {"pki": {"role": "mail"}}}, "issuer: it applies only to keys"),
+        ({"keys": None}, "a list of keys was expected"),
+        ({"keys": [{"key": "/a", "pasphrase": "secret"}]}, r"/a: unsupported option pasphrase \(did you mean pass"),
+    ],
+)
+def test_mistakes(options, message):
+    with pytest.raises(OptionError, match=message):
+        expand(options, pytest.fail)
