@@ -51,10 +51,6 @@ def expand(options: Mapping, warn: Warn) -> dict:
         return rest
     if lists := [name for name in _options.KEYS_OF.values() if name in rest]:
         raise OptionError(f"keys: it replaces {', '.join(lists)}; use one or the other")
-    try:
-        typed.require_keys(keys)
-    except OptionError as error:
-        raise OptionError(f"keys: {error} (keyops_keys in the roles)") from None
     notifies = validation.read(_options.DECLARED_KEYS, {"notifies": rest.get("notifies") or False})[0]["notifies"]
     for module, name in _options.KEYS_OF.items():
         if module != "key_archive" or rest.get("recovery_groups"):
