@@ -4,7 +4,7 @@
 ---
 # Rotate the keys that are due (docs/reference/rotation.md): ansible-playbook -i inventory keyops.lifecycle.rotate [--check --diff]
 #   all keys older than a time:     -e keyops_rotate_before=2026-11-22T12:00:00Z
-#   one of them:                    the same and -e '{"keyops_rotate_only": ["/etc/keyops/mail.key"]}'
+#   one of them:                    the same and -e keyops_rotate_only=/etc/keyops/mail.key
 #   a key that an audit named:      -e '{"keyops_rotate_key_ids": ["3b0c44..."]}'
 - name: Check the inventory
   hosts: localhost
@@ -25,7 +25,7 @@
         - name: Rotate
           ansible.builtin.import_role:
             name: keyops.lifecycle.rotate
-            rolespec_validate: false  # a task for each host; the modules validate the same variables
+            rolespec_validate: false  # a task for each host; the modules validate the variables that they use
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

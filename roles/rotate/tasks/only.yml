@@ -14,5 +14,5 @@
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('keyops_keys', 'defined') | map(attribute='keyops_keys')
          | flatten(levels=1) }}
     __keyops_unknown: >-
-      {{ keyops_rotate_only
+      {{ __keyops_only
          | keyops.lifecycle.unknown_names((keyops_keys + __keyops_elsewhere) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key')) }}
