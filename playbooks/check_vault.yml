@@ -17,9 +17,9 @@
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
-        strict: true
+        strict: "{{ keyops_strict | default(false, true) }}"
+        only_if_strict: true
       run_once: true
-      when: keyops_strict | default(false) | bool
 
     - name: Test read access with a dummy key ID
       keyops.lifecycle.key_archive_info:

@@ -17,9 +17,9 @@
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
-        strict: true
+        strict: "{{ keyops_strict | default(false, true) }}"
+        only_if_strict: true
       run_once: true
-      when: keyops_strict | default(false) | bool
 
     - name: Check the required variables
       ansible.builtin.assert:

@@ -16,13 +16,18 @@ description:
     encryption keys in C(keyops_keys) that will not be archived although C(archive) is not false, and about a value
     of C(-e) that was cut at a space.
   - Runs on the controller only, and never shows the values of variables. Run it once for all hosts (C(run_once)).
-  - The collection's roles and playbooks run this check last. If C(keyops_strict) is true, they run it first and fail on
-    a mistake before anything changes. The check is skipped in a role that another role of the collection includes.
+  - The collection's roles and playbooks run this check last. If any host has C(keyops_strict), they run it first and
+    fail on a mistake before anything changes. It is skipped in a role that another role of the collection includes.
 options:
   strict:
     description: Whether a mistake is an error, with the class C(InventoryMistake), instead of a warning.
     type: bool
     default: false
+  only_if_strict:
+    description: Check nothing unless O(strict) is true, or one of the hosts has C(keyops_strict).
+    type: bool
+    default: false
+    version_added: 1.0.0
   hosts:
     description: Names of the hosts to check. The default is all hosts of the play.
     type: list
@@ -90,6 +95,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 
 ARGUMENT_SPEC = {
     "strict": {"type": "bool", "default": False},
+    "only_if_strict": {"type": "bool", "default": False},
     "hosts": {"type": "list", "elements": "str", "default": []},
     "pattern": {"type": "str"},
     "variables": {"type": "list", "elements": "str", "default": []},

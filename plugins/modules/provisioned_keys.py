@@ -106,7 +106,9 @@ requested:
   returned: when this step was reached
   type: dict
 certified:
-  description: What M(keyops.lifecycle.key_certificate) returns for O(certify).
+  description: >-
+    What M(keyops.lifecycle.key_certificate) returns for O(certify). Its member C(waiting) has the CSRs of issuers that
+    require further tasks; the role P(keyops.lifecycle.provision#role) runs those.
   returned: when this step was reached
   type: dict
   version_added: 1.0.0

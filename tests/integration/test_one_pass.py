@@ -116,7 +116,8 @@ def test_tasks_calls_and_lines_of_each_host(fleet):
         assert again.status == 0 and "changed:" not in again.text, again.text
         assert again.calls == dict.fromkeys(fleet.hosts, 1)
         assert [(again.count(name, "ok"), again.count(name, "skipping")) for name in fleet.hosts] == [(1, 1)] * 4
-        assert len(re.findall(r"^ok: .*", "".join(re.findall(r"in the inventory\].*\n.*", again.text)), re.M)) == 1
+        checks = re.findall(r"in the inventory\].*\n(?:\[WARNING.*\n)*((?:\w.*\n)+)", again.text)
+        assert checks == ["ok: [plain]\n", f"{'skipping' if strict else 'ok'}: [plain]\n"]
         assert len([line for line in again.text.splitlines() if re.search(r"\bissuer\b", line)]) == 3
 
     sent = (fleet.folder / "issuer.sent").read_text()
@@ -135,6 +136,9 @@ def test_a_rotation_is_the_same_pass(fleet):
     assert [(idle.count(name, "ok"), idle.count(name, "skipping")) for name in ("web", "policy")] == [(1, 1)] * 2
     assert (fleet.folder / "served/fullchain.pem").exists()
     old = key_id(fleet.folder / "web/mail.key")
+    only = {"keyops_rotate_only": f"{fleet.folder}/web/login.key", "keyops_rotate_key_ids": old}  # as -e gives them
+    other = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d", **only)
+    assert (other.status, other.calls["web"], key_id(fleet.folder / "web/mail.key")) == (0, 1, old), other.text
     rotated = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d", keyops_rotate_key_ids=[old])
     assert rotated.status == 0 and key_id(fleet.folder / "web/mail.key") != old, rotated.text
     fleet.check_certified("web")

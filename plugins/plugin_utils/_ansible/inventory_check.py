@@ -67,11 +67,14 @@ def run(task: ControllerTask, hosts: Sequence[Host]) -> dict:
     Raises:
         InventoryMistake: there is one, and the task is strict, or a host has ``keyops_strict``.
     """
+    is_strict = task.params["strict"] or any(map(_is_strict, hosts))
+    if task.params["only_if_strict"] and not is_strict:
+        return {"changed": False, "results": []}
     unknown, unarchived, unquoted = _find_mistakes(hosts)
     texts = [variable_names.describe_unknown(mistake.name, _list_first(mistake.hosts)) for mistake in unknown] + (
         [_report_unarchived(unarchived)] if unarchived else []
     )
-    if texts and (task.params["strict"] or any(_is_strict(host) for host in hosts)):
+    if texts and is_strict:
         raise InventoryMistake(f"{' '.join(texts)} With keyops_strict this is an error.")
     warnings = [*texts, *(f"{text} ({_list_first(on)})" for text, on in unquoted.items())]
     warnings += [_CUT] if any(_STRAY_WORDS in host.variables for host in hosts) else []

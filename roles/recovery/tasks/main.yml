@@ -4,9 +4,9 @@
 ---
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
-    strict: true
+    strict: "{{ keyops_strict }}"
+    only_if_strict: true
   run_once: true
-  when: keyops_strict | bool
 
 # The first run asks for the keys, and a later one puts them back. A kill anywhere leaves the request open, so that the next run
 # goes on with it.

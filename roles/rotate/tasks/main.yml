@@ -6,8 +6,8 @@
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict }}"
+    only_if_strict: true
   run_once: true
-  when: keyops_strict | bool or keyops_keys == []  # the first host decides, and one without keys cannot speak for the others
 
 - name: Find the keys that are due
   keyops.lifecycle.key_rotation_info:

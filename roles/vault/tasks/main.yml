@@ -4,9 +4,9 @@
 ---
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
-    strict: true
+    strict: "{{ keyops_strict }}"
+    only_if_strict: true
   run_once: true
-  when: keyops_strict | bool
 
 - name: Validate the backend, the prefix and the agent IDs
   ansible.builtin.assert:

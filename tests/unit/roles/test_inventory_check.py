@@ -25,7 +25,11 @@ PLAYBOOKS = sorted((CHECKOUT / "playbooks").glob("*.yml"))
 def checks(tasks: list[dict]) -> bool:
     """Whether these tasks begin with the refusal and warn behind their work, before what may fail."""
     last = [task for task in tasks if "ansible.builtin.fail" not in task][-1]
-    refuses = tasks[0].get(CHECK) in ({"strict": True}, {"strict": "{{ keyops_strict }}"})
+    first = tasks[0].get(CHECK) or {}
+    # With run_once, a condition would ask the first host only.
+    refuses = (
+        (first.get("only_if_strict") and "when" not in tasks[0]) if "run_once" in tasks[0] else first.get("strict")
+    )
     return refuses and CHECK in last and last[CHECK] is None
 
 
@@ -65,9 +69,9 @@ def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: 
 
 
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
-def test_a_first_host_without_keys_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
+def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
     key = {"key": f"{tmp_path}/login.key", "usage": "signature", "algorithm": "ec-p256"}
-    hosts = {"a": {}, "b": {"keyops_keys": [key], "keyops_strict": True, "keyops_polcy": "default"}}
+    hosts = {"a": {"keyops_keys": [key]}, "b": {"keyops_keys": [key], "keyops_strict": True, "keyops_polcy": "default"}}
     common = {"ansible_connection": "local", "keyops_state_dir": f"{tmp_path}/state"}
     (tmp_path / "hosts.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": common}}))
     command = [
@@ -79,7 +83,7 @@ def test_a_first_host_without_keys_does_not_delay_the_refusal(tmp_path: Path, pl
     ]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
     assert done.returncode == 2 and "did you mean keyops_policy?" in done.stdout, done.stdout
-    assert not re.search(r"(ok|changed): \[b\]", done.stdout)
+    assert "the keys" not in done.stdout and not (tmp_path / "login.key").exists()  # no task of the role has run
 
 
 def test_a_playbook_without_work_names_the_mistyped_variable(tmp_path: Path) -> None:

@@ -22,8 +22,9 @@ def host(name: str = "mail1", **variables: Any) -> Host:
     return Host(name, variables, variables.get)
 
 
-def check(*hosts: Host, strict: bool = False) -> dict:
-    return run(ControllerTask({"strict": strict}, None, False, "localhost", "ops", print), hosts)
+def check(*hosts: Host, strict: bool = False, only_if_strict: bool = False) -> dict:
+    params = {"strict": strict, "only_if_strict": only_if_strict}
+    return run(ControllerTask(params, None, False, "localhost", "ops", print), hosts)
 
 
 def problems(*hosts: Host) -> list[tuple[str, str, list[str]]]:
@@ -79,6 +80,12 @@ def test_an_archived_key_is_no_mistake() -> None:
 def test_an_owner_that_yaml_took_for_a_number_is_told(strict: bool) -> None:
     (warning,) = check(host(keyops_key_owner=750), host("web1", keyops_key_owner="750"), strict=strict)["warnings"]
     assert "'750'" in warning and "(mail1)" in warning
+
+
+def test_the_first_check_of_a_role_leaves_warnings_to_the_last() -> None:
+    assert check(host(keyops_mine=1), only_if_strict=True) == {"changed": False, "results": []}
+    with pytest.raises(InventoryMistake, match="keyops_mine"):
+        check(host(keyops_mine=1), host("web1", keyops_strict=True), only_if_strict=True)
 
 
 def test_strict_makes_errors_of_them() -> None:
