@@ -180,6 +180,9 @@ def decrypt(file: int, size: int, keys: Sequence[Decryptor], output: Any) -> Dec
             return key
         except DataNotOpened:
             output.restart()
+    # With implicit rejection, a key that the message does not name sometimes yields noise of the right length.
+    if all(key.serves(encrypted) is False for dummy, key in chosen for encrypted in message.keys):
+        raise envelopes.explain_recipients(message.keys, message.passed_over)
     raise DataNotOpened(content_ciphers.NOT_OPENED)
 
 

@@ -89,6 +89,15 @@ def test_what_is_refused(people: dict[str, Person], tmp_path: Path) -> None:
             decrypt(tmp_path / "x", content, person.decryptor())
 
 
+def test_noise_from_a_key_that_is_not_named_does_not_mean_damage(people, tmp_path, monkeypatch):
+    monkeypatch.setattr(Decryptor, "try_open", lambda _self, _encrypted, size: (os.urandom(size), True))
+    message = people["x"].encrypt(PLAIN, "-aes-256-gcm")
+    with pytest.raises(_errors.NoKeyForData):
+        decrypt(tmp_path / "x", message, people["rsa"].decryptor())
+    with pytest.raises(_errors.DataNotOpened):
+        decrypt(tmp_path / "x", message, people["x"].decryptor())
+
+
 def test_signed_content_is_a_message_again(people: dict[str, Person], tmp_path: Path) -> None:
     person = people["rsa"]
     signed = person.sign(PLAIN, "-nodetach", "-binary", "-outform", "DER")
