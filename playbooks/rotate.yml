@@ -25,7 +25,6 @@
         - name: Rotate
           ansible.builtin.import_role:
             name: keyops.lifecycle.rotate
-            rolespec_validate: false  # a task for each host; the modules validate the variables that they use
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

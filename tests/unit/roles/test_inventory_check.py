@@ -46,34 +46,11 @@ def test_playbooks_check_or_run_a_role_that_does(path: Path) -> None:
     assert "roles" in play or re.search("(include|import)_role", str(play["tasks"])) or checks(play["tasks"])
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: Path, strict: bool) -> None:
-    signing = {"key": f"{tmp_path}/login.key", "usage": "signature", "algorithm": "ec-p256"}
-    hosts = {"a": {"keyops_keys": [signing]}, "b": {"keyops_key": [signing]}}
-    common = {
-        **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable},
-        **{"keyops_state_dir": f"{tmp_path}/state", "keyops_strict": strict},
-    }
-    (tmp_path / "inventory.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": common}}))
-    command = [
-        CHECKOUT / "tests/tools/with-env",
-        "ansible-playbook",
-        "-i",
-        "inventory.json",
-        "keyops.lifecycle.provision",
-    ]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
-    text = " ".join((done.stdout + done.stderr).split())
-    assert "did you mean keyops_keys?" in text
-    assert (done.returncode == 0, (tmp_path / "login.key").exists()) == (not strict, not strict), text
-
-
-@pytest.mark.parametrize("playbook", ["provision", "rotate"])
-def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
-    key = {"key": f"{tmp_path}/login.key", "usage": "signature", "algorithm": "ec-p256"}
-    hosts = {"a": {"keyops_keys": [key]}, "b": {"keyops_keys": [key], "keyops_strict": True, "keyops_polcy": "default"}}
-    common = {"ansible_connection": "local", "keyops_state_dir": f"{tmp_path}/state"}
-    (tmp_path / "hosts.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": common}}))
+def run_playbook(folder, playbook, hosts, **variables):
+    """The exit status and the output, on one line."""
+    local = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+    common = {**local, "keyops_state_dir": f"{folder}/state", **variables}
+    (folder / "hosts.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": common}}))
     command = [
         CHECKOUT / "tests/tools/with-env",
         "ansible-playbook",
@@ -81,17 +58,42 @@ def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Pa
         "hosts.json",
         f"keyops.lifecycle.{playbook}",
     ]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
-    assert done.returncode == 2 and "did you mean keyops_policy?" in done.stdout, done.stdout
-    assert "the keys" not in done.stdout and not (tmp_path / "login.key").exists()  # no task of the role has run
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=300)
+    return done.returncode, " ".join((done.stdout + done.stderr).split())
+
+
+def list_keys(folder):
+    return [{"key": f"{folder}/login.key", "usage": "signature", "algorithm": "ec-p256"}]
+
+
+@pytest.mark.parametrize("strict", [False, True])
+def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: Path, strict: bool) -> None:
+    hosts = {"a": {"keyops_keys": list_keys(tmp_path)}, "b": {"keyops_key": list_keys(tmp_path)}}
+    status, text = run_playbook(tmp_path, "provision", hosts, keyops_strict=strict)
+    assert "did you mean keyops_keys?" in text
+    assert (status == 0, (tmp_path / "login.key").exists()) == (not strict, not strict), text
+
+
+@pytest.mark.parametrize("playbook", ["provision", "rotate"])
+def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
+    hosts = {"a": {}, "b": {"keyops_strict": True, "keyops_polcy": "default"}}
+    status, text = run_playbook(tmp_path, playbook, hosts, keyops_keys=list_keys(tmp_path))
+    assert status == 2 and "did you mean keyops_policy?" in text, text
+    assert "the keys" not in text and not (tmp_path / "login.key").exists()  # no task of the role has run
+
+
+@pytest.mark.parametrize("playbook", ["provision", "rotate"])
+@pytest.mark.parametrize(("name", "value"), [("strict", "ture"), ("on_refusal", "ignore")])
+def test_a_wrong_value_is_refused_before_any_change(tmp_path: Path, playbook: str, name: str, value: str) -> None:
+    hosts = {"a": {"keyops_keys": list_keys(tmp_path), f"keyops_{name}": value}}
+    status, text = run_playbook(tmp_path, playbook, hosts)
+    assert status == 2 and re.search(f"FAILED!.*{name}.*{value}", text), text
+    assert not (tmp_path / "login.key").exists()
 
 
 def test_a_playbook_without_work_names_the_mistyped_variable(tmp_path: Path) -> None:
-    (tmp_path / "inventory.json").write_text(json.dumps({"all": {"hosts": {"a": {"keyops_key": []}}}}))
-    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", "inventory.json", "keyops.lifecycle.rotate"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
-    text = " ".join((done.stdout + done.stderr).split())
-    assert done.returncode == 2 and "No host has keyops_keys" in text, text
+    status, text = run_playbook(tmp_path, "rotate", {"a": {"keyops_key": []}})
+    assert status == 2 and "No host has keyops_keys" in text, text
     assert "keyops_key (a): keyops.lifecycle has no such variable; did you mean keyops_keys?" in text
 
 
