@@ -98,7 +98,7 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
 
 
 def _is_strict(host: Host) -> bool:
-    # A play asks its first host whether to be strict, and the others may differ.
+    # The option strict is that of the first host, and the others may differ.
     is_named = "keyops_strict" in host.variables
     return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
 
