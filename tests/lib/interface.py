@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a play can use of the collection.
+"""What a play can use of the collection, and a script of ``keyops-agent``.
 
 ``tests/tools/with-env python tests/lib/interface.py CHECKOUT`` prints it. CHECKOUT has a link to itself in
 ``.build/collections``, as ``make collection`` makes it.
@@ -28,10 +28,18 @@ _KINDS = ("filter", "lookup", "test", "callback")
 _INTERNAL = {"step", "relay"}
 #: Lists the variables that users set, as that checkout understands them.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
+#: Prints click's description of keyops-agent. It runs in its own process, which imports the checkout's code.
+_DUMP_COMMAND = """
+import json, click, keyops_agent.cli
+print(json.dumps(click.Context(keyops_agent.cli.main).to_info_dict()["command"]))
+"""
+#: What a script notices of an option or argument. Help texts and Python names may change.
+_PARAMETER_PARTS = ("default", "envvar", "multiple", "nargs", "is_flag")
+_TYPE_PARTS = ("param_type", "choices", "min", "max")
 
 
 def describe(checkout: Path) -> dict:
-    """Modules, plugins, roles, playbooks, variables and error classes, as far as a play depends on them."""
+    """Return the modules, plugins, roles, playbooks, variables, error classes and the agent's command line."""
     environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(checkout / ".build" / "collections")}
     command = ["ansible-doc", "--metadata-dump", "keyops.lifecycle"]
     dumped = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout
@@ -54,7 +62,47 @@ def describe(checkout: Path) -> dict:
             for name, members in runtime["action_groups"].items()
         },
         "error_classes": _error_classes(checkout / "plugins" / "module_utils" / "_errors.py"),
+        "keyops-agent": _describe_agent_command(checkout),
     }
+
+
+def _describe_agent_command(checkout: Path) -> dict:
+    paths = [str(checkout / "agent"), str(checkout / ".build" / "collections")]
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(paths)}
+    dumped = subprocess.check_output([sys.executable, "-c", _DUMP_COMMAND], env=environment)
+    return describe_command(json.loads(dumped))
+
+
+def describe_command(command: dict) -> dict:
+    """Reduce click's description of a command: options by each spelling, and arguments by position."""
+    options = {}
+    arguments = {}
+    for parameter in command["params"]:
+        if parameter["param_type_name"] == "argument":
+            position = len(arguments) + 1
+            arguments[str(position)] = _describe_parameter(parameter)
+        else:
+            for spelling in parameter["opts"] + parameter["secondary_opts"]:
+                options[spelling] = _describe_parameter(parameter)
+    subcommands = {name: describe_command(entry) for name, entry in command.get("commands", {}).items()}
+    return {"options": options, "arguments": arguments, "subcommands": subcommands}
+
+
+def _describe_parameter(parameter: dict) -> dict:
+    described = {part: parameter[part] for part in _PARAMETER_PARTS if part in parameter}
+    described["type"] = _describe_type(parameter["type"])
+    if parameter["envvar"] is None:
+        del described["envvar"]  # a later release may add one
+    if parameter["required"]:
+        described["required"] = True
+    return described
+
+
+def _describe_type(value_type: dict) -> dict:
+    described = {part: value_type[part] for part in _TYPE_PARTS if part in value_type}
+    for position, member in enumerate(value_type.get("types", []), start=1):
+        described[str(position)] = _describe_type(member)
+    return described
 
 
 def _module(entry: dict) -> dict:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A play that was written for a release works with this checkout: all that it could use is still what it was.
+"""A play or script that was written for a release works with this checkout: all that it could use is unchanged.
 
 ``tests/released/<commit>.json`` holds it. New things may come: options that are not required, choices, return values.
 """
@@ -13,8 +13,9 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
+import click
 import pytest
-from interface import describe
+from interface import describe, describe_command
 
 CHECKOUT = Path(__file__).parents[2]
 #: What differs from a03f6f0 by intent: a play gets what it got, or what it should have got.
@@ -38,7 +39,7 @@ def broken(released: object, present: object, place: str = "") -> Iterator[str]:
                 yield from broken(value, present[name], f"{place}/{name}")
             elif name != "required":
                 yield f"{place}/{name} is gone"
-        if "options" in released or place.endswith(("/options", "/main")):
+        if "options" in released or place.endswith(("/options", "/arguments", "/main")):
             yield from newly_required(released, present, place)
     elif isinstance(released, list) and isinstance(present, list) and not place.endswith("/default"):
         yield from (f"{place} lacks {value!r}" for value in released if value not in present)
@@ -74,3 +75,31 @@ def test_the_comparison_sees_each_kind_of_break() -> None:
         "/options/usage/default was 'a' and is 'b'",
     ]
     assert list(broken(released, {"options": {**released["options"], "new": {"type": "str"}}, "returns": {}})) == []
+
+
+def describe_subcommand(name: str, parameters: list[click.Parameter]) -> dict:
+    group = click.Group(commands=[click.Command(name, params=parameters)])
+    return describe_command(group.to_info_dict(click.Context(group)))
+
+
+def test_the_comparison_sees_each_kind_of_break_in_a_command() -> None:
+    released_parameters = [click.Option(["--dir", "-d"]), click.Option(["--days"], default=7), click.Option(["--key"])]
+    released = describe_subcommand("enrol", released_parameters)
+    changed_parameters = [
+        click.Option(["--dir"], required=True),
+        click.Option(["--days"], default=8),
+        click.Option(["--key"], default="own.key"),
+        click.Option(["--new"], required=True),
+        click.Argument(["name"]),
+    ]
+    assert sorted(broken(released, describe_subcommand("enrol", changed_parameters))) == [
+        "/subcommands/enrol/arguments/1 is required now",
+        "/subcommands/enrol/options/--days/default was 7 and is 8",
+        "/subcommands/enrol/options/--dir is required now",
+        "/subcommands/enrol/options/--key/default was None and is 'own.key'",
+        "/subcommands/enrol/options/--new is required now",
+        "/subcommands/enrol/options/-d is gone",
+    ]
+    assert list(broken(released, describe_subcommand("join", released_parameters))) == ["/subcommands/enrol is gone"]
+    extended_parameters = [*released_parameters, click.Option(["--new"]), click.Argument(["name"], required=False)]
+    assert not list(broken(released, describe_subcommand("enrol", extended_parameters)))
