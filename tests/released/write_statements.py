@@ -20,7 +20,7 @@ import story
 import token_scene
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 
 
 class Writer:
