@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_certificate import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_certificate import run
 
 
@@ -16,4 +17,5 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    vault_guard = VaultGuard
     presumes_vault = True

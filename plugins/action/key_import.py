@@ -9,6 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.modules.key_import import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_import import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 
 
 class ActionModule(LifecycleAction):
@@ -16,5 +17,6 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    vault_guard = VaultGuard
     vault_required = True
     may_make_vault = True

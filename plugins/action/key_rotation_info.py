@@ -9,6 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.modules.key_rotation_info import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import load_filters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_rotation_info import run
 
 load_filters()  # the role rotate uses one for each host
@@ -19,4 +20,5 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    vault_guard = VaultGuard
     accepts_missing_vault = True

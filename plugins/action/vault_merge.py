@@ -18,3 +18,8 @@ class ActionModule(LifecycleAction):
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False
+
+    @property
+    def may_make_vault(self) -> bool:
+        """Create a missing vault only to accept it as a new one."""
+        return bool(self._user_options.get("accept_new_vault"))

@@ -41,6 +41,15 @@ options:
           - For O(vault.backend=sqlite), path of the vault's file on the controller.
           - A missing file is created with mode V(0600). A file that other users can read is rejected.
         type: path
+      create:
+        description:
+          - Whether a task that generates or archives keys may create a missing SQLite vault. It announces that with a
+            warning.
+          - Set this to V(false) once the vault exists, so that a wrong O(vault.path) always fails.
+          - It has no effect on a vault server, which only the role C(vault) sets up.
+        type: bool
+        default: true
+        version_added: 1.1.0
       url:
         description:
           - For O(vault.backend=openbao), address of the server or of the load balancer in front of the cluster, such as

@@ -380,6 +380,10 @@ class VaultMoved(VaultError):
     """The vault was migrated and accepts no new keys at this location."""
 
 
+class WrongVault(VaultError):
+    """The vault is missing, or has none of the events that the host's receipts name; the host was not changed."""
+
+
 class VaultRolledBack(VaultError):
     """An earlier event is missing from the vault's event log, so nothing is destroyed."""
 

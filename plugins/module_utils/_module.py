@@ -27,7 +27,13 @@ from typing import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options, _predictions, _supported
+from ansible_collections.keyops.lifecycle.plugins.module_utils import (
+    _masking,
+    _options,
+    _predictions,
+    _supported,
+    _vault_match,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, require_libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -97,7 +103,7 @@ def run_flow(flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResu
     """The flow's result, or ``msg`` and ``error_class`` of its failure."""
     try:
         require_libraries()
-        return flow(task)
+        return _vault_match.run_guarded(flow, task)
     except KeyopsError as error:
         return {"msg": str(error), "error_class": type(error).__name__}
     except Exception as error:  # noqa: BLE001 - a defect: report where; its message may hold material

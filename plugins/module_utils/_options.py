@@ -19,6 +19,7 @@ VAULT = {
         "options": {
             "backend": {"type": "str", "choices": ["sqlite", "openbao", "request_file"], "default": "sqlite"},
             "path": {"type": "path"},
+            "create": {"type": "bool", "default": True},
             "url": {"type": "str"},
             "mount": {"type": "str", "default": "keyops"},
             "namespace": {"type": "str"},

@@ -22,8 +22,16 @@ description:
     so the copy can travel over an untrusted channel. Existing objects in the vault are not changed.
 options:
   copy:
-    description: Absolute path of the copy on the controller, a SQLite vault. Required without O(accept_rollback).
+    description: Absolute path of the copy on the controller, a SQLite vault. Required unless something is accepted.
     type: path
+  accept_new_vault:
+    description:
+      - A reason for the event log. Accepts this vault for hosts whose receipts name none of its events, because their
+        vault is lost or this one was restored from an older backup. Without that, tasks that would change such a
+        host fail with the error class C(WrongVault).
+      - Creates a missing SQLite vault, unless O(vault.create=false).
+    type: str
+    version_added: 1.1.0
   accept_rollback:
     description:
       - Why the vault was restored from a backup. The reason is logged, and the controller stops expecting the lost
@@ -93,6 +101,7 @@ ARGUMENT_SPEC = {
     **_options.RECOVERY_GROUPS,
     "copy": {"type": "path"},
     "accept_rollback": {"type": "str"},
+    "accept_new_vault": {"type": "str"},
 }
 
 

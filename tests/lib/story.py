@@ -23,7 +23,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography.hazmat.primitives import serialization
 from made_keys import make_certificate
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.agent_post_quantum_key import (
     run as make_key,
@@ -40,8 +40,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import find_path_to_create, open_vault
 
 _COLLECTION = Path(__file__).parents[2]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
@@ -58,6 +59,12 @@ def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callabl
         names.append(f"module_utils._flow.{path.parent.name}.{flow}")
     described, controller, *host = (importlib.import_module(f"{_PLUGINS}.{name}") for name in names)
     return described.ARGUMENT_SPEC, host[0].run if host else controller.run, controller.run
+
+
+@functools.cache
+def _is_guarded(module: str) -> bool:
+    """Return whether the module's action compares the vault with the host's receipts."""
+    return "vault_guard = VaultGuard" in (_COLLECTION / f"plugins/action/{module}.py").read_text()
 
 
 def run_flow(module: str, **options: object) -> FlowResult:
@@ -117,6 +124,11 @@ class Machine:
         policy = params.pop("policy", None)
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+            if step == _vault_match.STEP:  # unwrapped here, so that the hooks see the step itself
+                heads = _vault_match.list_unmatched_heads(params.get("state_dir"), relay["archives"])
+                if heads or relay["wrapped"] is None:
+                    return HostReply(False, [], {_vault_match.UNMATCHED: [list(head) for head in heads]}, {})
+                return call(relay["wrapped"]["step"], relay["wrapped"]["relay"], predicting, **changed)
             self.calls.append(step)
             carried = json.loads(json.dumps(relay))
             if self.on_relay:
@@ -135,15 +147,22 @@ class Machine:
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
         makes = module in ("private_key", "key_archive", "key_import", "provisioned_keys")
+        makes = makes or bool(params.get("accept_new_vault"))
+        inventory = ("/srv/our fleet/inventory.yml",)
+        guard = VaultGuard(call, self.name, inventory) if _is_guarded(module) and params["vault"] else None
+        if guard and makes and (new_path := find_path_to_create(params["vault"])):
+            guard.require_no_receipts(new_path)
         vault = (
             open_vault(params["vault"], check_mode, makes, module == "key_rotation_info") if params["vault"] else None
         )
         try:
             actor = "tester@controller"
-            inventory = ("/srv/our fleet/inventory.yml",)
+            if guard:
+                guard.watch(vault)
+            checked_call = guard.call if guard else call
             common = {"log_signing_key": signing_key, "policy": policy, "inventory": inventory, "transport": transport}
             result = process(
-                ControllerTask(params, vault, check_mode, self.name, actor, call, hosts=self.hosts, **common)
+                ControllerTask(params, vault, check_mode, self.name, actor, checked_call, hosts=self.hosts, **common)
             )
             return {**result, "warnings": [*warnings, *(result.get("warnings") or [])]}
         except HostFailed as error:

@@ -13,7 +13,8 @@
    inventory or does anything to the terminal: a host must not rule over the play that looks at it.
 5. The task's own copy of its options is masked before anything happens, because callbacks get it with the result. So
    are the module's options once they are in the module, because ANSIBLE_DEBUG prints them.
-6. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has what the host had
+6. A task that changes a host first compares the vault with the host's receipts, and announces a vault that it creates.
+7. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has what the host had
    changed before: a key that was made exists, whatever the vault answered then.
 """
 
@@ -23,9 +24,9 @@ import contextlib
 import getpass
 import json
 import socket
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import MappingProxyType
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Protocol
 
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure
@@ -49,8 +50,29 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (
+    announce_creation,
+    find_path_to_create,
+    open_vault,
+)
+
+
+class Guard(Protocol):
+    """The interface of ``_archive.vault_guard.VaultGuard``."""
+
+    def __init__(self, call: Callable[..., HostReply], host: str, inventory: Sequence[str]) -> None:
+        """Wrap the calls to one host."""
+
+    def require_no_receipts(self, path: str) -> None:
+        """Raise an error unless a vault may be created for this host."""
+
+    def watch(self, vault: Vault) -> None:
+        """Check this vault on the next call."""
+
+    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+        """Run a step on the host."""
 
 
 class LifecycleAction(ModuleRunner):
@@ -72,6 +94,8 @@ class LifecycleAction(ModuleRunner):
     presumes_vault = False
     #: A missing vault always counts as an empty one; the entry file decides whether that can be right.
     accepts_missing_vault = False
+    #: For modules that change a host: the class that first compares the vault with the host's receipts.
+    vault_guard: ClassVar[type[Guard] | None] = None
     #: An unreachable host is a ``HostFailed``, so that the entry file can say what was not done.
     fails_if_unreachable = False
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
@@ -81,8 +105,8 @@ class LifecycleAction(ModuleRunner):
     _variables: dict
     #: The options as the task has them; the task itself keeps a masked copy.
     _user_options: dict
-    #: About options that may not mean what was typed.
-    _typing_warnings: Sequence[str] = ()
+    #: About options that may not mean what was typed, and a vault that was created.
+    _option_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
@@ -144,23 +168,34 @@ class LifecycleAction(ModuleRunner):
         params = self._validate_options()
         vault_options = {name: params.pop(name, None) for name in _options.list_vaults(self.argument_spec)}
         signing_key = _log_signing_key(vault_options)
-        vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
+        host = str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost"))
+        inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
             with self._check_mode(predicting):
                 return self._call_host({**params, **changed, "policy": None}, step, relay)
 
+        guard = self.vault_guard(call, host, inventory) if self.vault_guard and vault_options["vault"] else None
+        new_path = find_path_to_create(vault_options.get("vault") or {}) if self.may_make_vault else None
+        if guard and new_path:
+            guard.require_no_receipts(new_path)
+        vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
+        if new_path:
+            self._option_warnings = [*self._option_warnings, announce_creation(new_path, bool(self._task.check_mode))]
+        if guard and not new_path:
+            guard.watch(vaults["vault"])
+
         return ControllerTask(
             params=params,
             vault=vaults.get("vault"),
             check_mode=bool(self._task.check_mode),
-            host=str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost")),
+            host=host,
             actor=f"{getpass.getuser()}@{socket.gethostname()}",
-            call=call,
+            call=guard.call if guard else call,
             log_signing_key=signing_key,
             vaults=vaults,
             policy=params.get("policy"),
-            inventory=tuple(map(str, self._variables.get("ansible_inventory_sources") or ())),
+            inventory=inventory,
             hosts=self._variables.get("groups", {}).get("all", ()),
             transport=getattr(self._connection, "transport", ""),
             show=self._show,
@@ -237,7 +272,7 @@ class LifecycleAction(ModuleRunner):
             )
 
     def _validate_options(self) -> dict:
-        params, self._typing_warnings = validation.read(self.argument_spec, self._user_options)
+        params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and is_loaded(self._task, "policy", self._variables):
             raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
@@ -282,7 +317,7 @@ class LifecycleAction(ModuleRunner):
         result["invocation"] = {"module_args": self._mask(self._user_options)}
         untested = _supported.list_remarks("the controller", _supported.CONTROLLERS)
         storage = [text for vault in self._vaults for text in vault.warnings()]
-        warnings = [*untested, *self._typing_warnings, *storage]
+        warnings = [*untested, *self._option_warnings, *storage]
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return result

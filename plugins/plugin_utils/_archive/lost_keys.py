@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: A key reference that -e name=value takes as it is, also in a list with commas.
@@ -176,8 +177,4 @@ def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) ->
         places = f"keyops_request_places={','.join(named)}"
     else:
         places = json.dumps({"keyops_request_places": named})
-    inventories = [part for source in inventory for part in ("-i", source)]
-    variables = [
-        part for variable in (f"keyops_host={host}", "keyops_reason=lost", places) for part in ("-e", variable)
-    ]
-    return " ".join(map(shlex.quote, ["ansible-playbook", *inventories, "keyops.lifecycle.request", *variables]))
+    return write_command(inventory, "request", f"keyops_host={host}", "keyops_reason=lost", places)

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import merged_history
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
@@ -48,12 +48,14 @@ class _Agent:
 
 
 def run(task: ControllerTask) -> dict:
-    """Merge a copy; then accept a rollback, if the task says so and nothing was rejected."""
-    path, reason = task.params["copy"], task.params["accept_rollback"]
-    if not path and not reason:
-        raise OptionError("copy: is required, unless accept_rollback is given")
-    if reason and reason.strip().lower() in _NOT_REASONS:
-        raise OptionError("accept_rollback: is a reason for the event log, not a switch; omit it to accept nothing")
+    """Merge a copy; then accept a rollback or a new vault, if the task says so and nothing was rejected."""
+    path = task.params["copy"]
+    reasons = {option: task.params[option] for option in _ACCEPTANCES if task.params[option]}
+    if not path and not reasons:
+        raise OptionError("copy: is required, unless accept_rollback or accept_new_vault is given")
+    for option, reason in reasons.items():
+        if reason.strip().lower() in _NOT_REASONS:
+            raise OptionError(f"{option}: is a reason for the event log, not a switch; omit it to accept nothing")
     if path and not os.path.isabs(path):
         raise OptionError("copy: is not an absolute path")
     result: dict = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
@@ -62,21 +64,43 @@ def run(task: ControllerTask) -> dict:
             copy = open_vault({"backend": "sqlite", "path": path}, check_mode=True, make=False)
         with copy:
             result = _merge(task, copy)
-    if reason and not result["rejected"]:
-        is_accepted = _accept_rollback(task, reason)
-        outcome = f"The rollback {'would be' if task.check_mode else 'was'} accepted. {_AFTER_ROLLBACK}"
-        summary = [*result["summary"], outcome if is_accepted else "There is no rollback to accept."]
-        return {**result, "changed": result["changed"] or is_accepted, "summary": summary}
-    return {**result, "warnings": [*result["warnings"], *known_heads.list_warnings(task.vault)]}
+    if result["rejected"]:
+        reasons = {}
+    for option, reason in reasons.items():
+        changed, outcome = _ACCEPTANCES[option](task, reason)
+        result["changed"] |= changed
+        result["summary"] = [*result["summary"], outcome]
+    if acceptances.ROLLBACK not in reasons:
+        result["warnings"] += known_heads.list_warnings(task.vault)
+    return result
 
 
-def _accept_rollback(task: ControllerTask, reason: str) -> bool:
+def _accept_rollback(task: ControllerTask, reason: str) -> tuple[bool, str]:
+    """Return whether there was a rollback, and the line for the summary."""
     lost = known_heads.find_lost(task.vault)
-    if lost and not task.check_mode:
+    if not lost:
+        return False, "There is no rollback to accept."
+    if not task.check_mode:
         detail = f"the log had event {lost[-1].number}, {lost[-1].digest}: {reason}"
-        task.log.write("accept_rollback", "success", detail=detail)
+        task.log.write(acceptances.ROLLBACK, "success", detail=detail)
         known_heads.forget(task.vault, lost)
-    return bool(lost)
+    return True, f"The rollback {'would be' if task.check_mode else 'was'} accepted. {_AFTER_ROLLBACK}"
+
+
+def _accept_new_vault(task: ControllerTask, reason: str) -> tuple[bool, str]:
+    """Return whether the acceptance is new, and the line for the summary."""
+    if acceptances.is_recorded(task.vault, [acceptances.NEW_VAULT]):
+        return False, "This vault is already accepted."
+    if not task.check_mode:
+        task.log.write(acceptances.NEW_VAULT, "success", detail=reason)
+    return True, (
+        f"This vault {'would be' if task.check_mode else 'was'} accepted for hosts whose keys were archived elsewhere. "
+        "Run the playbook archive: until then, this vault cannot recover their keys."
+    )
+
+
+#: By option, which is also the action of its event.
+_ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _accept_new_vault}
 
 
 def _merge(task: ControllerTask, copy: Vault) -> dict:

@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
@@ -29,15 +30,9 @@ def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> lis
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(("Test a complete recovery with the real agents.", "drill", "keyops_host=HOST"))
     return [
-        {"text": text, "command": _write_command(inventory, *call) if call else None}
+        {"text": text, "command": write_command(inventory, *call) if call else None}
         for text, *call in dict.fromkeys(steps)
     ]
-
-
-def _write_command(inventory: Sequence[str], playbook: str, *variables: str) -> str:
-    sources = [part for source in inventory for part in ("-i", source)]
-    extra = [part for variable in variables for part in ("-e", variable)]
-    return shlex.join(["ansible-playbook", *sources, f"keyops.lifecycle.{playbook}", *extra])
 
 
 def _for_keys(survey: Survey) -> Iterator[_Step]:

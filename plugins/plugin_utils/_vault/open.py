@@ -52,7 +52,7 @@ def open_vault(
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
     else:
-        vault = _open_sqlite(options.get("path"), check_mode, make, may_miss)
+        vault = _open_sqlite(options, check_mode, make, may_miss)
     vault.place = place_of(options)
     return vault
 
@@ -72,23 +72,51 @@ def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
     return OpenBaoVault(read_server_options(options, os.environ), writable=not check_mode)
 
 
-def _open_sqlite(path: object, check_mode: bool, make: bool, may_miss: bool) -> Vault:
+def find_path_to_create(options: Mapping[str, object]) -> str | None:
+    """Return the path of a SQLite vault that is missing and may be created; None for any other vault."""
+    if options.get("backend") != "sqlite" or options.get("url") or options.get("create") is False:
+        return None
+    path = _read_path(options)
+    return None if _exists(path) else path
+
+
+def _read_path(options: Mapping[str, object]) -> str:
+    path = options.get("path")
     if not isinstance(path, str) or not os.path.isabs(path) or path.endswith("/") or "\0" in path:
         raise OptionError("vault.path: the SQLite vault needs the absolute path of its file")
-    path = os.path.normpath(path)
-    present = sqlite_file.check(path)
+    return os.path.normpath(path)
+
+
+def _exists(path: str) -> bool:
     # An empty file is what a run leaves that was killed before it made the tables.
-    holds = present and os.path.getsize(path) > 0
-    if not holds and may_miss:
+    return sqlite_file.check(path) and os.path.getsize(path) > 0
+
+
+def _open_sqlite(options: Mapping[str, object], check_mode: bool, make: bool, may_miss: bool) -> Vault:
+    path = _read_path(options)
+    if _exists(path):
+        return SqliteVault(path, writable=not check_mode)
+    if options.get("create") is False:
+        raise VaultUnavailable(
+            f"vault.path: there is no vault at {path}, and vault.create is false. Correct the path; only to start a "
+            "new, empty vault there, set create: true in keyops_vault"
+        )
+    if may_miss or (make and check_mode):
         return EmptyVault()
-    if not holds and not make:
+    if not make:
         raise explain_missing(path)
-    if check_mode:
-        return SqliteVault(path, writable=False) if holds else EmptyVault()
-    if not present:
-        sqlite_file.make(path)
-        sqlite_file.check(path)
+    sqlite_file.make(path)
+    sqlite_file.check(path)
     return SqliteVault(path)
+
+
+def announce_creation(path: str, check_mode: bool) -> str:
+    """Return the warning about a vault that a task creates."""
+    action = "would be created" if check_mode else "was created"
+    return (
+        f"A new, empty vault {action} at {path}. If you have a vault already, stop and correct keyops_vault. "
+        "Otherwise add create: false to keyops_vault once it exists, so that a wrong path fails"
+    )
 
 
 def explain_missing(path: str) -> VaultUnavailable:

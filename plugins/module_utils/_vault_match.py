@@ -1,0 +1,60 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The host side of the check that a task uses the vault that this host's receipts name.
+
+The controller wraps the first call of a task in the step ``match_vault`` (plugin_utils/_archive/vault_guard.py). The
+wrapped step runs only if the host has no receipts, or if one of them names an archive that the vault has. Otherwise
+nothing is changed, and the controller receives the log heads of the receipts to decide.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+
+STEP = "match_vault"
+#: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
+UNMATCHED = "unmatched_heads"
+#: Heads in one reply: the oldest, which a restored backup may have, and the newest, which a new vault may have.
+MOST_HEADS = 1000
+
+
+def run_guarded(flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResult:
+    """Run a flow, unless the task is wrapped in ``match_vault`` and the receipts do not match.
+
+    Relay in: ``{"archives": {key ID: [sealed key]}, "wrapped": {"step", "relay"}}``. If ``wrapped`` is None, only the
+    heads are returned.
+    """
+    if task.step != STEP:
+        return flow(task)
+    heads = list_unmatched_heads(task.params.get("state_dir"), task.relay["archives"])
+    wrapped = task.relay["wrapped"]
+    if heads or wrapped is None:
+        return FlowResult(False, [], relay={UNMATCHED: heads})
+    return flow(replace(task, step=wrapped["step"], relay=wrapped["relay"]))
+
+
+def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Sequence[str]]) -> list[tuple[int, str]]:
+    """Return the log heads that the receipts name, oldest first; none if a receipt names one of these archives."""
+    state_dir = _receipts.choose_state_dir(state_dir_option)
+    if any(_has_receipt(state_dir, key_id, sealed_keys) for key_id, sealed_keys in archives.items()):
+        return []
+    receipts, _problems = _receipts.read_all(state_dir)
+    heads = sorted({(receipt.log_number, receipt.log_digest) for receipt in receipts if receipt.log_number})
+    if len(heads) <= MOST_HEADS:
+        return heads
+    return heads[: MOST_HEADS // 2] + heads[-MOST_HEADS // 2 :]
+
+
+def _has_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> bool:
+    try:
+        receipt = _receipts.read_receipt(state_dir, key_id)
+    except StateError:  # a damaged receipt matches nothing; the flow that needs it reports it
+        return False
+    return receipt is not None and receipt.sealed_key in sealed_keys

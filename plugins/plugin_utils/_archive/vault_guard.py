@@ -1,0 +1,125 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Refuses to change a host through a vault other than the one that the host's receipts name.
+
+Invariant: a host with receipts is changed only if the vault has at least one of the events or archives that they name,
+or if the vault's log records that a rollback or a new vault was accepted. A missing vault is never created for such a
+host.
+
+The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+#: Keys whose archives the host compares with its receipts.
+_SAMPLE = 3
+#: The name of an event has twelve digits.
+_EVENT_LIMIT = 10**12
+
+
+class VaultGuard:
+    """Wraps ``ControllerTask.call`` for one task on one host."""
+
+    def __init__(self, call: Callable[..., HostReply], host: str, inventory: Sequence[str]) -> None:
+        self._call = call
+        self._host = host
+        self._inventory = inventory
+        self._unchecked_vault: Vault | None = None
+
+    def require_no_receipts(self, path: str) -> None:
+        """Raise WrongVault if the host has receipts. Call this before a vault is created at ``path``."""
+        reply = self._call(_vault_match.STEP, {"archives": {}, "wrapped": None})
+        if _read_heads(reply):
+            raise self._explain_mismatch(f"there is no vault at {path}")
+
+    def watch(self, vault: Vault) -> None:
+        """Compare this vault with the host's receipts on the next call."""
+        self._unchecked_vault = vault
+
+    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+        """Run a step on the host.
+
+        Raises:
+            WrongVault: this is the first call, and the vault does not match. The host was not changed.
+        """
+        vault = self._unchecked_vault
+        if vault is not None:
+            question = {"archives": self._sample_archives(vault), "wrapped": {"step": step, "relay": relay}}
+            reply = self._call(_vault_match.STEP, question, predicting, **changed)
+            heads = _read_heads(reply)
+            if heads:
+                self._require_match(vault, heads)
+            self._unchecked_vault = None
+            if not heads:
+                return reply
+        return self._call(step, relay, predicting, **changed)
+
+    def _sample_archives(self, vault: Vault) -> dict[str, list[str]]:
+        """Return the sealed keys of a few keys that the vault expects on this host, by key ID."""
+        key_ids = list(places.read_noted(vault, self._host).values())[-_SAMPLE:]
+        archives = {}
+        for key_id, revisions in records.read_valid(vault, key_ids).items():
+            archives[key_id] = sorted({revision.sealed_key for revision in revisions})
+        return archives
+
+    def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
+        if isinstance(vault, EmptyVault):
+            raise self._explain_mismatch(f"there is no vault at {vault.place.partition(' ')[2]}")
+        # One of the two ends almost always matches, which saves reading the others from a server.
+        for candidates in ({heads[0], heads[-1]}, set(heads)):
+            if len(event_log.find_lost(vault, candidates)) < len(candidates):
+                return
+        if known_heads.list_warnings(vault):
+            raise self._explain_rollback(vault)
+        if not acceptances.is_recorded(vault):
+            raise self._explain_mismatch(f"the vault ({vault.place}) has none of the events that they name")
+
+    def _explain_mismatch(self, finding: str) -> WrongVault:
+        command = write_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
+        return WrongVault(
+            f"vault: {show(self._host)} has receipts for archived keys, but {finding}. Nothing was changed. Set "
+            "keyops_vault to the vault that archived them. Only if that vault is lost, and this one is to replace it "
+            f"or was restored from an older backup, accept it and then run the playbook archive: {command}"
+        )
+
+    def _explain_rollback(self, vault: Vault) -> WrongVault:
+        return WrongVault(
+            f"vault: it has none of the events that the receipts of {show(self._host)} name, so nothing was changed: "
+            f"{known_heads.list_warnings(vault)[0]}"
+        )
+
+
+def _read_heads(reply: HostReply) -> list[Head]:
+    """Return the heads in a reply to ``match_vault``; none if the wrapped step has run."""
+    if not isinstance(reply.relay, dict):
+        return []
+    listed = reply.relay.get(_vault_match.UNMATCHED, [])
+    with checked_form("its receipts"):
+        if not isinstance(listed, list) or len(listed) > _vault_match.MOST_HEADS:
+            raise FormatError("the heads are not a short list")
+        return [_read_head(pair) for pair in listed]
+
+
+def _read_head(pair: object) -> Head:
+    if not isinstance(pair, list) or len(pair) != 2:
+        raise FormatError("a head is not a pair")
+    number, digest = pair
+    if not isinstance(number, int) or not 0 < number < _EVENT_LIMIT:
+        raise FormatError("a head has an invalid number")
+    return Head(number, check_digest(digest))

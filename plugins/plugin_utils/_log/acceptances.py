@@ -1,0 +1,27 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The events with which an operator accepts that a vault lacks events that hosts or controllers have seen."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+ROLLBACK = "accept_rollback"
+NEW_VAULT = "accept_new_vault"
+#: Members are sorted, so an unsigned event begins with its action. A signed one must be parsed.
+_BEGINNINGS = (b'{"action":"accept_', b'{"payload":')
+_PAGE = 200
+
+
+def is_recorded(vault: Vault, actions: Collection[str] = (ROLLBACK, NEW_VAULT)) -> bool:
+    """Return whether the log has an event with one of these actions. This may read the whole log."""
+    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
+    candidates = (content for content in contents if content.startswith(_BEGINNINGS))
+    return any(event.action in actions for event in event_statement.parse_all(candidates))
