@@ -59,6 +59,18 @@ options:
           The path to store in the archive record, if the key is about to be moved there, as during a rotation. The
           default is O(keys[].key).
         type: path
+      rotation_dir:
+        description: The directory in which rotation keeps the predecessors of this key, for O(predecessors).
+        type: path
+        version_added: 1.1.0
+  predecessors:
+    description:
+      - Whether to also archive the keys that rotations have replaced and that are still on the host, so that they
+        follow a change of the recovery groups. Their results come after those of the listed keys.
+      - A predecessor that may not be archived causes a warning, and never fails the task.
+    type: bool
+    default: false
+    version_added: 1.1.0
   key_owner:
     description: >-
       The person or service that the keys belong to. Recovery agents compare it with the name that they got out of band.

@@ -79,6 +79,15 @@ options:
             file is a keystore if its name ends in C(.p12) or C(.pfx). A keystore holds a single signing or
             authentication key.
         type: path
+      certificates:
+        description:
+          - Paths of further certificates and CSRs of the key. Files that do not exist are ignored.
+          - Before the key is removed or replaced, these, O(keys[].certificate) and the certificates in the key's
+            directory are examined. If one of them allows encryption, the key is treated as a decryption key.
+        type: list
+        elements: path
+        default: []
+        version_added: 1.1.0
       regenerate:
         description:
           - What to do if an existing key does not match the options.
@@ -193,7 +202,8 @@ options:
         type: str
       destroy_unarchived:
         description:
-          - Whether a key that is not known to be a signing key may be replaced or removed without a confirmed archive.
+          - Whether a key that may have encrypted data may be replaced or removed although the current recovery agents
+            cannot recover it.
           - Data encrypted to such a key is then permanently lost.
         type: bool
         default: false

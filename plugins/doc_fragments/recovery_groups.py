@@ -95,6 +95,20 @@ options:
     default: []
 """
 
+    REMOVAL = r"""
+options:
+  recovery_groups:
+    description:
+      - The current recovery groups, in the same format as for M(keyops.lifecycle.key_archive). A key that may have
+        encrypted data is removed only if their agents can recover it.
+      - If empty, the agents of the key's archive are assumed to be current.
+      - In both cases, agents do not count if the vault records that they are lost or have left.
+    type: list
+    elements: dict
+    default: []
+    version_added: 1.1.0
+"""
+
     OPTIONAL_SUCCESSOR = r"""
 options:
   successor:

@@ -96,6 +96,13 @@ options:
         description: Rotate a nonsigning key even if other hosts share it. This host then has its own key.
         type: bool
         default: false
+      destroy_unarchived:
+        description: >-
+          Whether an old key that may have encrypted data is due for removal at the end of its retention period
+          although the current recovery agents cannot recover it. That data is then permanently lost.
+        type: bool
+        default: false
+        version_added: 1.1.0
       archive:
         description: Whether a nonsigning successor must be archived before it replaces the old key.
         type: bool

@@ -14,7 +14,7 @@ description:
   - Returns an item with C(state=absent) for each exported key.
   - A signing key that was exported to a token does not need to be archived, so its item has C(destroy_unarchived=true).
 author: keyops.lifecycle maintainers (@keyops)
-positional: rows
+positional: rows, keys
 options:
   _input:
     description: A list like C(keyops_exports).
@@ -26,6 +26,12 @@ options:
     type: list
     elements: dict
     required: true
+  keys:
+    description: A list like C(keyops_keys). An exported key gets the usage and the C(destroy_unarchived) of its item.
+    type: list
+    elements: dict
+    default: []
+    version_added: 1.1.0
 """
 
 EXAMPLES = r"""
@@ -42,31 +48,44 @@ _value:
 """
 
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SIGNING_USAGES
 
 
-def delivered_keys(exports: Sequence[Mapping], rows: Sequence[Mapping]) -> list[dict]:
-    """Each exported key once, to be removed.
+def delivered_keys(
+    exports: Sequence[Mapping[str, Any]], rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]] = ()
+) -> list[dict[str, object]]:
+    """Return an item of private_key that removes each exported key.
 
-    What key_export judged to sign and brought into a token, which it read back, has no archive and needs none.
+    A signing key that key_export has put into a token, and read back, has no archive and needs none.
 
     Args:
         rows: the results of key_export.
+        keys: the declared keys of the host.
     """
-    signing = {
-        item["key"]: {"usage": item["usage"], "destroy_unarchived": True}
-        for row in rows
-        if row["format"] == "token"
-        for item in row["keys"]
-        if item["usage"] in SIGNING_USAGES
-    }
-    passphrases: dict[str, dict] = {}
-    for item in (item for export in exports for item in export["keys"]):
-        passphrases[item["key"]] = {"passphrase": item["passphrase"]} if "passphrase" in item else {}
-    return [
-        {"key": key, "state": "absent", **passphrase, **signing.get(key, {})} for key, passphrase in passphrases.items()
-    ]
+    declared = {item["key"]: item for item in keys}
+    items: dict[str, dict[str, object]] = {}
+    for export in exports:
+        for exported in export["keys"]:
+            items[exported["key"]] = _make_item(exported, declared.get(exported["key"], {}))
+    for row in rows:
+        for exported in row["keys"] if row["format"] == "token" else ():
+            if exported["usage"] in SIGNING_USAGES and exported["key"] in items:
+                items[exported["key"]].update(usage=exported["usage"], destroy_unarchived=True)
+    return list(items.values())
+
+
+def _make_item(exported: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, object]:
+    item = {"key": exported["key"], "state": "absent"}
+    if "passphrase" in exported:
+        item["passphrase"] = exported["passphrase"]
+    if exported.get("certificate") not in (None, exported["key"]):
+        item["certificates"] = [exported["certificate"]]
+    for name in ("usage", "destroy_unarchived"):
+        if name in declared:
+            item[name] = declared[name]
+    return item
 
 
 class FilterModule:

@@ -21,7 +21,9 @@ options:
     elements: dict
     required: true
   keys:
-    description: The keys that were rotated. An old key has the passphrase of the key that replaced it.
+    description: >-
+      The keys that were rotated. An old key has the passphrase, the usage and the C(destroy_unarchived) of the key that
+      replaced it.
     type: list
     elements: dict
     required: true
@@ -45,27 +47,63 @@ _value:
 """
 
 from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
+
+#: The options of a key that also apply to its old keys.
+_INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
 
 
-def retired_keys(rows: Sequence[Mapping], keys: Sequence[Mapping], key_ids: Sequence[str] | None = None) -> list[dict]:
-    """An item for each old key whose time is over; it has the passphrase or PIN of the key that replaced it.
+def retired_keys(
+    rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] | None = None
+) -> list[dict[str, object]]:
+    """Return an item for each old key whose retention period has passed, or whose ID is given.
 
     Args:
         rows: the results of key_rotation_info.
-        keys: those that were rotated.
+        keys: those that were rotated. Of two items for one key, the later one applies.
     """
-    secrets = {
-        item["key"]: {name: item[name] for name in ("passphrase", "pin") if item.get(name) is not None} for item in keys
+    items = {item["key"]: item for item in keys}
+    removed = []
+    for row in rows:
+        for old in row["old"]:
+            is_chosen = old["retire"] if key_ids is None else old["key_id"] in key_ids and row["state"] == "current"
+            if is_chosen:
+                removed.append(_make_item(old, items.get(row["key"], {"key": row["key"]})))
+    return removed
+
+
+def _make_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:
+    removed = {"key": old["key"], "state": "absent"}
+    for name in _INHERITED:
+        if item.get(name) is not None:
+            removed[name] = item[name]
+    if old.get("expendable"):
+        removed["destroy_unarchived"] = True
+    if item.get("certificate") == item["key"]:
+        removed["certificate"] = old["key"]
+    if certificates := _list_evidence(old, item):
+        removed["certificates"] = certificates
+    return removed
+
+
+def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]:
+    """Return the paths at which certificates and CSRs of the key may be."""
+    request = item.get("request")
+    files = {
+        "key": item["key"],
+        "certificate": item.get("certificate"),
+        "request": request.get("path") if isinstance(request, Mapping) else request,
+        "rotation_dir": item.get("rotation_dir"),
     }
-    bundles = {item["key"] for item in keys if item.get("certificate") == item["key"]}
-    return [
-        {"key": old["key"], "state": "absent", **secrets.get(row["key"], {})}
-        | ({"destroy_unarchived": True} if old.get("expendable") else {})
-        | ({"certificate": old["key"]} if row["key"] in bundles else {})
-        for row in rows
-        for old in row["old"]
-        if (old["retire"] if key_ids is None else old["key_id"] in key_ids and row["state"] == "current")
-    ]
+    key_id = old.get("key_id") or ""
+    if key_id and key_id[:16] in old["key"]:
+        return rotation_files.list_old_public_files(files, key_id)
+    public = rotation_files.list_public(files)
+    if old["key"].endswith(".next"):
+        return [rotation_files.next_of(rotation_files.aside(files, option)) for option in public]
+    return [*(files[option] for option in public), *item.get("certificates", ())]
 
 
 class FilterModule:

@@ -45,6 +45,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.recovery_groups.removal
   - keyops.lifecycle.rotation
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes.info
@@ -191,6 +192,7 @@ ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.POLICY,
     **_options.STATE_DIR,
+    **_options.PRESENT_GROUPS,
     **_options.ROTATED_KEYS,
     "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "before": {"type": "str"},

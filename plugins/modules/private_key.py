@@ -28,6 +28,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.private_key
+  - keyops.lifecycle.recovery_groups.removal
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 attributes:
@@ -203,7 +204,13 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
-ARGUMENT_SPEC = {**_options.VAULT, **_options.STATE_DIR, **_options.POLICY, **_options.NEW_KEYS}
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.STATE_DIR,
+    **_options.POLICY,
+    **_options.PRESENT_GROUPS,
+    **_options.NEW_KEYS,
+}
 
 
 def main() -> None:

@@ -416,6 +416,14 @@ results:
               type: str
               returned: always
               sample: '2031-01-01T00:00:00Z'
+        may_have_encrypted:
+          description: >-
+            Why losing the key could lose data, so that it is removed only if it can be recovered. Null for a key that
+            is known to have only signed.
+          type: str
+          returned: always
+          sample: its usage is key_transport
+          version_added: 1.1.0
         certified_usages:
           description:
             - The usages that the key's certificates and CSRs indicate. One that allows everything indicates none.

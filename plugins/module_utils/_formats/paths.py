@@ -108,12 +108,16 @@ def freeze(key_id: str, number: int) -> str:
 
 
 def ban(key_id: str) -> str:
-    """This and the next are below ``freezes/``, which every duty's policy on a vault server has always let it read."""
+    """This and the following are below ``freezes/``, which the policies of a vault server have always covered."""
     return f"freezes/ban/{key_id}"
 
 
 def host_state(host_digest: str, number: int) -> str:
     return f"freezes/host/{host_digest}/{number}"
+
+
+def agent_state(agent_id: str, number: int) -> str:
+    return f"freezes/agent/{agent_id}/{number}"
 
 
 #: Notes about keys in use, below ``signing/`` for the same reason.

@@ -72,16 +72,20 @@ def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime | N
     return RecoveryGroup(option["name"], option["threshold"], agents)
 
 
+def list_lost_names(option: Mapping) -> frozenset[str]:
+    """Return the names in a group's ``lost``, those of former agents included."""
+    given = option.get("lost") or ()
+    names = given if isinstance(given, (list, tuple)) else str(given).split(",")
+    return frozenset(str(name).strip() for name in names)
+
+
 def read_lost(option: Mapping) -> frozenset[str]:
     """The agents of a group who are in its ``lost``. A name that is also in ``successors`` is a predecessor's.
 
     Raises:
         RecoveryGroupError: one of them is not an agent of the group.
     """
-    given = option.get("lost") or ()
-    lost = frozenset(
-        str(name).strip() for name in (given if isinstance(given, (list, tuple)) else str(given).split(","))
-    ).difference(map(str, option.get("successors") or ()))
+    lost = list_lost_names(option).difference(map(str, option.get("successors") or ()))
     agents = [str(agent.get("name")) for agent in option.get("agents") or ()]
     if unknown := sorted(lost.difference(agents)):
         import difflib  # imported here: few inventories have this mistake

@@ -20,6 +20,12 @@ def describe_skipped(refused: list[Decision]) -> str:
     return f"{len(refused)} key(s) were refused and are not archived: {named}{more}; see results for the reasons"
 
 
+def describe_refused_predecessor(decision: Decision) -> str:
+    """Return the warning about an old key that may not be archived."""
+    reason = (decision.refusal or {})["message"]
+    return f"{decision.row['key']}: this old key is not archived to today's agents, and may be the only copy: {reason}"
+
+
 def name_class(decision: Decision) -> str:
     """The error class of a refusal."""
     return str((decision.refusal or {})["class"])

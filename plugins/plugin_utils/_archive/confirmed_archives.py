@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault must have before a key is certified, or the last copy of it outside the vault is removed or replaced.
+"""What the vault must have before a key is certified or activated. Removing one takes more (removal_check.py).
 
 Invariant: an archive is confirmed only when a recovery would take it. Its record is sound, and no freeze keeps it shut.
 Agents enough for a quorum have certificates that can be read. The sealed key and every share are whole, and are for the

@@ -6,7 +6,8 @@
 
 Read:
 
-1. The host says what it has: facts, evidence and what it would refuse. A key of one of the agents is an error.
+1. The host says what it has: facts, evidence and what it would refuse, also of the keys' predecessors if the task asks
+   for them. A key of one of the agents is an error.
 2. What the vault has about these keys (keys_in_vault.py), and whether its log still has the heads that the host's
    receipts name: a vault that has lost the end of its log, or another vault, gets a warning.
 
@@ -26,10 +27,12 @@ Write (steps 3 to 6 for some keys at a time; a key that only has a new certifica
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import rotated_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
@@ -58,6 +61,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     to_seal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -82,6 +86,7 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
     """
     params = task.params
     refuse_blanks([params["key_owner"]], "key_owner")  # keys that have such an owner can still be asked for
+    record_absent_agents(task)
     groups, recipients, without_layer = read_groups(params)
     host_states.require_in_service(task.vault, task.host)
     expected = lost_keys.find_belonging(task.vault, task.host, [item["key"] for item in params["keys"]], task.expected)
@@ -90,7 +95,9 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
         reply = facts or task.call("facts", {"belongs": sorted(expected.named)})  # 1
         check_not_an_agents(reply.results, groups)
         advice = _check_policy(task, reply.results, groups, without_layer)
-    known = keys_in_vault.read(task.vault, [row["key_id"] for row in reply.results if row["key_id"]])  # 2
+    task, rows = _add_predecessors(task, reply)
+    known = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
+    record_absent_agents(task, known.list_latest())
     warnings = [
         *(reply.raw.get("warnings") or []),
         *without_layer,
@@ -100,12 +107,14 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
 
     certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
     terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host)
-    decisions = decide(reply.results, certificates, known, terms, owners)
+    decisions = decide(rows, certificates, known, terms, owners)
     warnings += [problem.warning for problem in list_unsound(decisions, known)]
 
-    refused = [decision for decision in decisions if decision.state == "refused"]
+    refused = [decision for decision in decisions[: len(reply.results)] if decision.state == "refused"]
+    refused_old = [decision for decision in decisions[len(reply.results) :] if decision.state == "refused"]
+    _report(task, [*refused, *(decision for decision in refused_old if decision.is_alarm)], _note(warnings))
+    warnings += map(archive_results.describe_refused_predecessor, refused_old)
     if refused:
-        _report(task, refused, _note(warnings))
         if params["on_refusal"] == "fail":
             return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
         warnings += [] if owners else [archive_results.describe_skipped(refused)]
@@ -122,6 +131,22 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
     with task.log.refusals_recorded("archive", sorted(set(lost.values()))):  # 8
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
     return result
+
+
+def record_absent_agents(task: ControllerTask, revisions: Iterable[Record] = ()) -> None:
+    """Note in the vault which agents of the task's groups are lost, and which agents of these revisions have left."""
+    if not task.check_mode:
+        absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [], revisions)
+
+
+def _add_predecessors(task: ControllerTask, reply: HostReply) -> tuple[ControllerTask, list[dict]]:
+    """Return the task and the host's rows, both extended by the old keys that the host has found."""
+    items = list(task.params["keys"])
+    rows = list(reply.results)
+    for old in reply.relay.get("predecessors", ()):
+        items.append(rotated_keys.make_item(task.params["keys"][old["index"]], old["row"]["key"], old["certificate"]))
+        rows.append(old["row"])
+    return replace(task, params={**task.params, "keys": items}), rows
 
 
 def _store(

@@ -41,6 +41,10 @@ class KeysInVault:
         """The sound revisions of a key, oldest first."""
         return tuple(revision for revision in self.revisions[key_id] if isinstance(revision, Record))
 
+    def list_latest(self) -> list[Record]:
+        """Return the latest valid revision of each key that has one."""
+        return [revision for key_id in self.revisions for revision in self.records(key_id)[-1:]]
+
     def archives(self, key_id: str) -> tuple[Record, ...]:
         """Those of them that a recovery could take."""
         return tuple(revision for revision in self.records(key_id) if (key_id, revision.number) in self.whole)

@@ -123,8 +123,14 @@ def _choose_for_csr(item: Mapping) -> dict:
 
 
 def _choose_for_private_key(item: Mapping) -> dict:
-    """On a token, a nonsigning key is made for its archive, and together with its certificate request."""
+    """On a token, a nonsigning key is made for its archive, and together with its certificate request.
+
+    The CSR of a key that may be destroyed is evidence of its usage.
+    """
     options = _leave_out(item, {"archive", "request"})
+    may_destroy = item.get("state") == "absent" or item.get("regenerate", "fail") not in ("never", "fail")
+    if may_destroy and item.get("request", {}).get("path"):
+        options["certificates"] = [*item.get("certificates", ()), item["request"]["path"]]
     if not is_token(str(item.get("key", ""))) or item.get("usage") not in NONSIGNING:
         return options
     if "archive" in item:

@@ -110,7 +110,8 @@ def require_archived(rows: Iterable[dict], archives: ConfirmedArchives) -> None:
     """Raise a refusal unless each successor is archived, and none was ever frozen for good."""
     for key_id, freeze in archives.frozen.items():
         raise FrozenRefused(
-            f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it and generate another one"
+            f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it with private_key and "
+            "destroy_unarchived: true, which destroys its only usable copy, and generate another one"
         )
     missing = [row["next"] for row in rows if not archives.include(row["next_key_id"], row["next_archived"])]
     if missing:

@@ -15,7 +15,9 @@ import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -24,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import l
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import KeyHistory, Wish
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 
 #: Whoever gave the moment ``before`` may have another clock; so long it is waited for.
@@ -43,7 +46,8 @@ def run(task: ControllerTask) -> dict:
     rows, unanswered = _ask_acme_servers(task, rows, wish)
     results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
     results = _hold_shared(task, results, history)
-    remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, wish, history)]
+    remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, history)]
+    remarks += _keep_unrecoverable(task, rows, results)
     result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
     result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
     warnings = [*(reply.raw.get("warnings") or []), *remarks, *unanswered]
@@ -69,6 +73,31 @@ def _hold_shared(task: ControllerTask, results: list[dict], history: KeyHistory)
     hosts = set(task.hosts) - {task.host}
     others = {host: keys for host, keys in places.find_everywhere(task.vault, hosts).items() if host in hosts}
     return [rotation_decisions.hold_shared(row, others) if is_risky else row for row, is_risky in zip(results, risky)]
+
+
+def _keep_unrecoverable(task: ControllerTask, rows: list[dict], results: list[dict]) -> list[str]:
+    """Clear ``retire`` for the predecessors that private_key would refuse to remove, and return a warning for each."""
+    due = {}
+    removals = []
+    for item, row, result in zip(task.params["keys"], rows, results):
+        for old, planned in zip(row["old"], result["old"]):
+            if not planned["retire"]:
+                continue
+            due[old["key"]] = planned
+            removals.append(
+                Removal(
+                    key=old["key"],
+                    key_id=old["key_id"],
+                    reason="it is an old key whose retention period has passed",
+                    sealed_key=old["archived"],
+                    is_signing_key=row["usage"] in SIGNING,
+                    is_waived=item["destroy_unarchived"],
+                )
+            )
+    refusals = removal_check.find_refusals(task.vault, task.params["recovery_groups"], removals)
+    for key in refusals:
+        due[key]["retire"] = False
+    return [str(refusal) for refusal in refusals.values()]
 
 
 def _find_named(task: ControllerTask, reply: HostReply, rows: list[dict], key_ids: list[str]) -> dict[str, bool]:

@@ -7,9 +7,8 @@
 1. A vault that cannot be written to is refused before the host makes a key. The host gets a list of the places where an
    archived key belongs: a key that is missing there is lost, and no other is made in its place (lost_keys.py).
 2. With a policy, what it forbids is refused before anything changes. Then the host does its work in one pass.
-3. Nonsigning keys that would be removed or replaced are left as they are and reported. They go only when the vault has
-   the archive that the host's receipt names, such that a recovery would take it (confirmed_archives.py); then the host
-   is called once more.
+3. Keys that would be removed or replaced, and may have encrypted data, are left as they are and reported. They go only
+   if today's agents can recover them (removal_check.py); then the host is called once more.
 4. Signing keys enter the signing register, on every run: a kill may have come between. The key itself proves that it
    signs, so that no host can register another's. Then the vault is searched for an archive of the same key (both sides
    write first and look second); one that exists raises an alarm.
@@ -24,31 +23,32 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
-    FrozenRefused,
-    NotArchivedRefused,
+    FormatError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
     HostReply,
     add_warnings,
+    checked_form,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    confirmed_archives,
     lost_keys,
     records,
     signing_register,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import raise_alarm
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import (
     SIGNING_USAGES,
     SigningKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
 
 def run(task: ControllerTask) -> dict:
@@ -56,6 +56,7 @@ def run(task: ControllerTask) -> dict:
     writes_vault = task.vault is not None and not task.check_mode
     if writes_vault:
         task.vault.require_writable()  # 1
+        absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [])
     if any(item["state"] == "present" for item in task.params["keys"]):
         host_states.require_in_service(task.vault, task.host)
     keys = [item["key"] for item in task.params["keys"]]
@@ -127,43 +128,24 @@ def _call_host(
 def _confirm(
     task: ControllerTask, reply: HostReply, expected: lost_keys.Belonging
 ) -> tuple[HostReply, lost_keys.Belonging]:
-    if unconfirmed := (reply.relay or {}).get("unconfirmed", []):
-        if task.vault is None:
-            raise NotArchivedRefused(
-                f"{', '.join(item['key'] for item in unconfirmed)}: a nonsigning key is removed or replaced only "
-                "when its archive is confirmed; set vault:, or destroy_unarchived: true to lose it permanently"
-            )
-        require_archived(unconfirmed, confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed]))
-        confirmed = {item["key_id"]: item["sealed_key"] for item in unconfirmed}
+    if unconfirmed := _read_unconfirmed(reply):
+        confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
         reply = task.call("confirmed", {"belongs": sorted(expected.named), "confirmed": confirmed})
     return reply, expected.including(lost_keys.read_receipted(reply))
 
 
-def require_archived(unconfirmed: Sequence[dict], archives: ConfirmedArchives) -> None:
-    """Raise the refusal of the first key that may neither be removed nor replaced.
-
-    Args:
-        unconfirmed: ``{"key", "key_id", "sealed_key"}`` of each, as the host reports it.
-    """
-    for item in unconfirmed:
-        freeze = archives.frozen.get(item["key_id"])
-        if freeze and not freeze.lifted_for:
-            raise FrozenRefused(
-                f"key {item['key_id'][:16]}... is frozen ({freeze.reason}), so it cannot be recovered, and this copy "
-                "is neither removed nor replaced; set destroy_unarchived: true to lose it permanently"
-            )
-    for item in unconfirmed:
-        if not archives.include(item["key_id"], item["sealed_key"]):
-            why = (
-                "this host has no receipt for it"
-                if item["sealed_key"] is None
-                else "the vault has no recoverable archive of it"
-            )
-            raise NotArchivedRefused(
-                f"{item['key']}: the nonsigning key {item['key_id'][:16]}... is not archived ({why}), so it is "
-                "neither removed nor replaced; archive it with key_archive, or set destroy_unarchived: true to lose "
-                "it permanently"
-            )
+def _read_unconfirmed(reply: HostReply) -> list[Removal]:
+    """Return the keys that the host removes only if the controller confirms their archives."""
+    with checked_form("the keys to remove"):
+        try:
+            removals = [Removal(**item) for item in (reply.relay or {}).get("unconfirmed", [])]
+        except TypeError as error:
+            raise FormatError("a key has other members") from error
+        for removal in removals:
+            check_digest(removal.key_id)
+            if not removal.needs_archive:
+                raise FormatError("a key needs no confirmation")
+    return removals
 
 
 def _write_event(task: ControllerTask, rows: Iterable[dict], expected: lost_keys.Belonging) -> None:

@@ -44,6 +44,7 @@ def run(task: ControllerTask) -> dict:
             "sqlite, path: /path/to/vault.db} (keyops_vault in the roles)"
         )
     if archived:
+        key_archive.record_absent_agents(task)
         key_archive.read_groups(task.params)  # no key is made that nobody could archive
     task = replace(task, expected={} if task.vault is None else places.find_expected(task.vault, task.host))
     belongs = sorted(lost_keys.find_belonging(task.vault, task.host, archived, task.expected).named)

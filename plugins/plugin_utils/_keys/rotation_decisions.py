@@ -93,15 +93,13 @@ def only_signs(old: dict, archived: frozenset[str]) -> bool:
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_remarks(row: dict, wish: Wish, history: KeyHistory) -> Iterator[str]:
+def list_remarks(row: dict, history: KeyHistory) -> Iterator[str]:
     """What somebody has to look at, because no rotation does it."""
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
         elif only_signs(old, history.archived) and _is_settled(old, row):
-            yield f"{old['key']}: an old signing key; remove it with private_key when it is no longer needed"
-        elif not old["archived"] and _is_settled(old, row) and _is_time_over(old, row, wish, history):
-            yield f"{old['key']}: it is due for removal, but this host has no receipt for its archive, so it is kept"
+            yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
 
 
 def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -> Iterator[str]:
@@ -153,12 +151,12 @@ def hold_shared(planned: dict, others: Mapping[str, Mapping[str, str]]) -> dict:
 
 
 def _is_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:
-    """Whether a predecessor goes: one that decrypts, whose time is over, and of whose archive there is a receipt.
+    """Whether a predecessor goes: one that decrypts, and whose time is over. removal_check.py must also agree.
 
     It goes only beside another key in its place, with nothing begun. One that signs never goes here: the step
     ``announced`` destroys it, or somebody needs it for the way back.
     """
-    if only_signs(old, history.archived) or not old["archived"] or not _is_settled(old, row):
+    if only_signs(old, history.archived) or not _is_settled(old, row):
         return False
     return _is_time_over(old, row, wish, history)
 

@@ -38,6 +38,12 @@ def read(vault: Vault, agents: Mapping[str, bytes]) -> dict[str, Proof]:
     return proofs
 
 
+def read_envelope(vault: Vault, proof: Proof, signing_certificate: bytes) -> bytes:
+    """Return the signed form of a proof that ``read`` has returned."""
+    envelopes = numbered.read(vault, paths.proof, [proof.agent_id])[proof.agent_id]
+    return next(each for each in envelopes if proof in Proof.list_verified([each], signing_certificate))
+
+
 def is_current(proof: Proof | None, now: datetime.datetime) -> bool:
     """Whether an agent's last proof passed, and is recent enough to count."""
     return proof is not None and not proof.failed and proof.created >= times.write_time(now - LASTING)

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 try:
@@ -38,7 +38,8 @@ class Agent:
         groups: names of the recovery groups that list them.
         expires: when the first of their encryption and signing certificates expires.
         proof: their last proof, passed or failed.
-        is_proven: it passed, is recent, and they are not lost.
+        is_proven: it passed, is recent, and they are neither lost nor absent.
+        absence: the state in the vault's note against them (absences.py), unless their proof cancels it.
     """
 
     name: str
@@ -50,6 +51,7 @@ class Agent:
     is_lost: bool = False
     proof: Proof | None = None
     is_proven: bool = False
+    absence: str | None = None
 
     @property
     def can_approve(self) -> bool:
@@ -60,7 +62,11 @@ class Agent:
 class Roster:
     """The agents, by their keys; ``problems`` names those of the inventory whose certificates cannot be read."""
 
-    def __init__(self, agents: Iterable[Agent] = (), problems: Iterable[str] = ()) -> None:
+    def __init__(
+        self, agents: Iterable[Agent] = (), problems: Iterable[str] = (), lost_names: Iterable[tuple[str, str]] = ()
+    ) -> None:
+        """``lost_names`` has the name of the group and of the agent for each entry of a group's ``lost``."""
+        self._lost_names = frozenset(lost_names)
         self.agents, self.problems = tuple(agents), tuple(dict.fromkeys(problems))
         self.agent_ids = frozenset(agent.agent_id for agent in self.agents)
         self.group_names = frozenset(name for agent in self.agents for name in agent.groups)
@@ -69,6 +75,18 @@ class Roster:
     def find(self, recorded: RecordedAgent) -> Agent | None:
         """The agent who has both keys that a record names."""
         return self._by_keys.get((recorded.agent_id, _read_key_id(recorded.signing_certificate)))
+
+    def is_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
+        """Return whether the inventory reports a current or former agent as lost, or their last proof failed."""
+        agent = self.find(recorded)
+        if agent is not None:
+            return not agent.can_approve
+        return (group_name, recorded.name) in self._lost_names
+
+    def exclude_absent(self) -> Roster:
+        """Return the roster in which the agents whom the vault records as absent count as lost."""
+        agents = [replace(agent, is_lost=True) if agent.absence else agent for agent in self.agents]
+        return Roster(agents, self.problems, self._lost_names)
 
 
 def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
@@ -80,6 +98,14 @@ def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iter
     Raises:
         RecoveryGroupError: ``lost`` names somebody who is not in the group.
     """
+    listed = list_roster(recovery_groups, archived)
+    noted = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
+    agents = [_add_proof(vault, agent, noted.get(agent.agent_id)) for agent in listed.agents]
+    return Roster(agents, listed.problems, _list_lost_names(recovery_groups))
+
+
+def list_roster(recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
+    """Return the agents as ``read_roster`` does, but without anything that the vault knows about them."""
     problems: list[str] = []
     listed = list(_list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived))
     lost = {agent.agent_id for agent in listed if agent.is_lost}
@@ -92,12 +118,20 @@ def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iter
             expires=max(first.expires, agent.expires),
             is_lost=agent.agent_id in lost,
         )
-    return Roster((_add_proof(vault, agent) for agent in merged.values()), problems)
+    return Roster(merged.values(), problems, _list_lost_names(recovery_groups))
 
 
-def _add_proof(vault: Vault, agent: Agent) -> Agent:
+def _list_lost_names(recovery_groups: Sequence[Mapping]) -> Iterator[tuple[str, str]]:
+    for group in recovery_groups:
+        for name in groups.list_lost_names(group):
+            yield str(group.get("name")), name
+
+
+def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
     proof = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate}).get(agent.agent_id)
-    return replace(agent, proof=proof, is_proven=not agent.is_lost and agent_proofs.is_current(proof, times.now()))
+    state = absence.state if absence and not absence.is_cancelled_by(proof) else None
+    is_proven = not agent.is_lost and state is None and agent_proofs.is_current(proof, times.now())
+    return replace(agent, proof=proof, is_proven=is_proven, absence=state)
 
 
 def _list_configured(recovery_groups: Sequence[Mapping], problems: list[str]) -> Iterator[Agent]:

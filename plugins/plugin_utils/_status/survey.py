@@ -74,17 +74,28 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping], hosts: Collect
     return Survey(assessed, roster, received, reader.invalid, reader.hidden)
 
 
+def read_keys(vault: Vault, key_ids: Collection[str]) -> dict[str, ArchivedKey]:
+    """Read what ``assess`` needs about a few keys, at a cost that does not depend on the size of the vault."""
+    walked = records.walk(vault, key_ids)
+    return {key.key_id: key for key in _Reader(vault, lists_prefixes=False).describe(walked)}
+
+
 class _Reader:
     """One pass over the records."""
 
-    def __init__(self, vault: Vault) -> None:
+    def __init__(self, vault: Vault, lists_prefixes: bool = True) -> None:
         self._vault = vault
-        self._frozen, self._held, self._marked = map(self._list_keys, ("freezes/", "holds/", "destroyed/"))
+        self._lists_prefixes = lists_prefixes
+        self._frozen = self._list_keys("freezes/")
+        self._held = self._list_keys("holds/")
+        self._marked = self._list_keys("destroyed/")
         self.invalid: list[records.RecordProblem] = []
         self.hidden: list[records.RecordProblem] = []
 
     def _list_keys(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
         """A filter for the few keys that have objects below a prefix: one listing saves a look-up for each key."""
+        if not self._lists_prefixes:
+            return frozenset
         try:
             return frozenset(path.split("/")[1] for path in self._vault.list(prefix)).intersection
         except VaultForbidden:
@@ -94,21 +105,26 @@ class _Reader:
         """Every key that has an object among the records."""
         listed = records.list_objects(self._vault)
         while chunk := dict(islice(listed, _KEYS)):
-            yield from self._read(chunk)
+            walked = records.walk_listed(self._vault, chunk)
+            for key in self.describe(walked):
+                self._note_problems(key, walked[key.key_id], chunk[key.key_id])
+                yield key
 
-    def _read(self, chunk: Mapping[str, list[str]]) -> Iterator[ArchivedKey]:
-        walked = records.walk_listed(self._vault, chunk)
-        valid = {key_id: tuple(item for item in walked[key_id] if isinstance(item, Record)) for key_id in chunk}
-        parts = {key_id: frozenset().union(*map(records.parts_of, valid[key_id])) for key_id in chunk}
+    def _note_problems(self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]) -> None:
+        if len(key.revisions) < len(names):
+            self.invalid += [item for item in series if not isinstance(item, Record)]
+            self.hidden += records.find_problems_of_names(names, len(series))
+
+    def describe(self, walked: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
+        """Add to the revisions of each key what else the vault has about it."""
+        valid = {key_id: tuple(item for item in walked[key_id] if isinstance(item, Record)) for key_id in walked}
+        parts = {key_id: frozenset().union(*map(records.parts_of, valid[key_id])) for key_id in walked}
         intact = self._find_intact(frozenset().union(*parts.values()))
-        frozen = freezes.find_frozen(self._vault, self._frozen(chunk), walked)
-        held = self._find_held(self._held(chunk))
-        destroyed = destroyed_archives.find(self._vault, self._marked(chunk))
-        condemned = decisions.find_condemned(self._vault, set(self._marked(chunk)) - destroyed)
-        for key_id, names in chunk.items():
-            if len(valid[key_id]) < len(names):
-                self.invalid += [item for item in walked[key_id] if not isinstance(item, Record)]
-                self.hidden += records.find_problems_of_names(names, len(walked[key_id]))
+        frozen = freezes.find_frozen(self._vault, self._frozen(walked), walked)
+        held = self._find_held(self._held(walked))
+        destroyed = destroyed_archives.find(self._vault, self._marked(walked))
+        condemned = decisions.find_condemned(self._vault, set(self._marked(walked)) - destroyed)
+        for key_id in walked:
             yield ArchivedKey(
                 key_id,
                 valid[key_id],

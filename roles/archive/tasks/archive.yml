@@ -7,6 +7,7 @@
     - name: Archive the nonsigning keys
       keyops.lifecycle.key_archive:
         keys: "{{ __keyops_to_archive }}"
+        predecessors: true
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"

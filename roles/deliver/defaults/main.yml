@@ -5,6 +5,7 @@
 keyops_exports: []
 keyops_keys: []
 keyops_issuer: {}
+keyops_recovery_groups: []
 keyops_receipts: ""
 keyops_key_owner: "{{ inventory_hostname }}"
 keyops_remove_delivered: true

@@ -43,6 +43,14 @@ argument_specs:
             C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
         type: dict
         default: {}
+      keyops_recovery_groups:
+        description: >-
+          The recovery groups, as for the role archive. A delivered decryption key is removed from the host only if their
+          agents can recover it.
+        type: list
+        elements: dict
+        default: []
+        version_added: 1.1.0
       keyops_receipts:
         description: Directory on the station for one receipt per card, which the owner signs. If empty, no receipts are written.
         type: str

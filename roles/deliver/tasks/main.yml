@@ -44,7 +44,8 @@
 
 - name: Remove the delivered keys
   keyops.lifecycle.private_key:
-    keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results) }}"
+    keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results, keyops_keys) }}"
+    recovery_groups: "{{ keyops_recovery_groups }}"
     vault: "{{ keyops_vault | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

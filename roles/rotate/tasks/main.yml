@@ -16,6 +16,7 @@
     before: "{{ keyops_rotate_before | default(omit) }}"
     ahead: "{{ keyops_rotate_ahead }}"
     keep: "{{ keyops_rotate_keep | default(omit) }}"
+    recovery_groups: "{{ keyops_recovery_groups }}"
     vault: "{{ keyops_vault | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

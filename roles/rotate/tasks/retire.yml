@@ -5,6 +5,7 @@
 - name: Remove the old keys whose retention period has passed
   keyops.lifecycle.private_key:
     keys: "{{ keyops_rotation.results | keyops.lifecycle.retired_keys(__keyops_rotation_keys) }}"
+    recovery_groups: "{{ keyops_recovery_groups }}"
     vault: "{{ keyops_vault | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_removed

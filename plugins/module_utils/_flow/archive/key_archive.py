@@ -18,6 +18,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, SigningAttributeRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import rotated_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive.examined_keys import (
     Examined,
     examine,
@@ -55,7 +56,8 @@ def _gather_facts(task: HostTask) -> FlowResult:
 
     Relay out: ``{"certificates": {key ID: [base64]}, "heads": [[number, digest]], "opened": [digest]}``: the log's
     heads in receipts, and the PKCS#12 files whose certificates were judged here. ``"receipted": {key reference: key
-    ID}`` is what the receipts expect where there is no file.
+    ID}`` is what the receipts expect where there is no file. ``"predecessors": [{"index", "certificate", "row"}]`` are
+    the old keys of the items with these indexes.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     no_files = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
@@ -67,7 +69,20 @@ def _gather_facts(task: HostTask) -> FlowResult:
     if not task.check_mode:
         own = [key for key in examined if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12"]
         _receipts.relocate(state_dir, [(key.receipt, key.item["key"]) for key in own])
-    relay = {**describe_evidence(examined), "opened": sorted(files.opened), "receipted": receipted}
+    predecessors: list[tuple[int, Examined]] = []
+    if task.params["predecessors"]:
+        listed = {key.evidence.facts.key_id for key in examined if key.evidence}
+        predecessors, problems = rotated_keys.examine_predecessors(task, listed)
+        warnings += problems
+    relay = {
+        **describe_evidence([*examined, *(key for _index, key in predecessors)]),
+        "opened": sorted(files.opened),
+        "receipted": receipted,
+        "predecessors": [
+            {"index": index, "certificate": key.item["certificate"], "row": make_row(key)}
+            for index, key in predecessors
+        ],
+    }
     return FlowResult(False, [make_row(key) for key in examined], relay=relay, warnings=warnings)
 
 

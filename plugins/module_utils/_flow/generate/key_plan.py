@@ -9,8 +9,7 @@ The same for keys in files and on tokens; what differs is asked of the place (ke
 Invariants:
 
 - A file that cannot be read as a key is an error, whatever the options say; so is a wrong passphrase.
-- An existing key goes only where ``regenerate`` or ``state: absent`` says so; ``needs_archive`` then says whether
-  losing it could lose somebody's data. A key of unknown usage counts as nonsigning there: it may have encrypted.
+- An existing key goes only where ``regenerate`` or ``state: absent`` says so, and key_removal.py permits it.
 - No other key is made in the place of a lost one, unless ``lost`` or ``regenerate`` says so.
 """
 
@@ -18,18 +17,16 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    NONSIGNING,
     USUAL,
-    can_only_sign,
     check_new,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import check_new_passphrase, read_mode
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
@@ -54,6 +51,7 @@ class Wish:
         algorithm: empty where none is named: an existing key may have any, and a new one gets the usual one.
         path, passphrase, mode, owner, group: of a key file. None for the last three: as they are.
         certificate: path of the key's certificate, or None; ``is_bundle`` if that is the key's own file.
+        certificates: paths of further certificates and CSRs, which are evidence if the key is removed.
         token: of a key on a token: ``_flow.generate.token_options.TokenWish``; None for a file.
     """
 
@@ -72,6 +70,7 @@ class Wish:
     token: Any = None
     certificate: str | None = None
     is_bundle: bool = False
+    certificates: tuple[str, ...] = ()
 
     @property
     def new_algorithm(self) -> str:
@@ -114,12 +113,22 @@ class Decision:
     Attributes:
         action: ``create``, ``keep``, ``adjust`` (mode and owner), ``replace``, ``remove``, ``none``, or ``lose``: a key
             belongs there that is archived and gone, so nothing is done.
+        removal, permit: for ``replace`` and ``remove``, what losing the existing key means; and that it may go.
     """
 
     wish: Wish
     existing: ExistingKey | None
     action: str
     warning: str | None = None
+    removal: key_removal.Removal | None = None
+    permit: key_removal.Permit | None = None
+
+    @property
+    def present_permit(self) -> key_removal.Permit:
+        """Return the permit, for actions that destroy the existing key."""
+        if self.permit is None:
+            raise AssertionError("no key is destroyed without a permit")
+        return self.permit
 
     @property
     def present_key(self) -> ExistingKey:
@@ -181,6 +190,7 @@ def _read_wish(item: dict) -> Wish:
         token=_read_token_wish(item, named.uri) if named.uri else None,
         certificate=item["certificate"],
         is_bundle=key_bundles.is_wanted(item),
+        certificates=tuple(item["certificates"]),
         **{name: item[name] for name in same},
     )
 
@@ -201,15 +211,7 @@ def decide(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool) 
 
     Raises:
         KeyExists: there is another key, and ``regenerate`` does not allow to replace it.
-        KeyopsError: what follows is not possible here.
     """
-    decision = _choose(wish, existing, place, belongs)
-    if decision.action not in ("none", "lose"):
-        place.check(decision)
-    return decision
-
-
-def _choose(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool) -> Decision:
     if wish.state == "absent":
         return Decision(wish, existing, "remove" if existing else "none")
     if existing is None:
@@ -256,14 +258,39 @@ def list_differences(wish: Wish, existing: ExistingKey) -> list[str]:
     return different
 
 
+def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision]:
+    """Return the decisions, with a ``removal`` for each one that destroys a key."""
+    indexes = [index for index, decision in enumerate(decisions) if decision.action in ("replace", "remove")]
+    removals = key_removal.inspect([_make_candidate(decisions[index]) for index in indexes], state_dir)
+    result = list(decisions)
+    for index, removal in zip(indexes, removals):
+        result[index] = replace(result[index], removal=removal)
+    return result
+
+
+def _make_candidate(decision: Decision) -> key_removal.Candidate:
+    wish = decision.wish
+    facts = decision.present_key.facts
+    certificates = list(wish.certificates)
+    embedded = []
+    if wish.is_bundle:
+        # Not at the top: few keys share a file with their certificate.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
+
+        embedded = certificate_files.read_own(wish.path, facts.key_id, wish.passphrase)
+    elif wish.certificate:
+        certificates.append(wish.certificate)
+    return key_removal.Candidate(
+        key=wish.key,
+        facts=facts,
+        declared_usage=wish.usage or None,
+        paths=[] if wish.token else [wish.path],
+        certificates=certificates,
+        embedded=embedded,
+        is_waived=wish.destroy_unarchived,
+    )
+
+
 def relies_on_archive(decision: Decision) -> bool:
     """Whether the decision destroys a key that must stay recoverable from its archive."""
-    destroys = decision.action in ("replace", "remove")
-    return destroys and not decision.wish.destroy_unarchived and needs_archive(decision.present_key)
-
-
-def needs_archive(existing: ExistingKey) -> bool:
-    """Whether the key may only go when its archive is confirmed: unless it is known to sign, it may have encrypted."""
-    if existing.usage in usage_attribute.USAGE_BITS:
-        return existing.usage in NONSIGNING
-    return existing.facts.container != "openssh" and not can_only_sign(existing.facts.algorithm)
+    return decision.removal is not None and decision.removal.needs_archive

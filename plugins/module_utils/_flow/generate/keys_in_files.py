@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.key_plan import (
     Decision,
     ExistingKey,
@@ -164,10 +164,11 @@ class Files:
         created = [new for new in made if new.decision.action == "create"]
         lost = [new for new, won in zip(created, _files.write_new([new.file for new in created])) if not won]
         replaced = [new for new in made if new.decision.action == "replace"]
-        _files.replace_all([new.file for new in replaced], [new.decision.present_key.file for new in replaced])
+        key_removal.replace_files([_describe_replacement(new) for new in replaced])
         for decision in decisions:
             if decision.action == "remove":
-                _files.remove(decision.wish.path, decision.present_key.file)
+                old = decision.present_key
+                key_removal.remove_file(decision.present_permit, old.facts, decision.wish.path, old.file)
             elif decision.action == "adjust":
                 wish = decision.wish
                 _files.set_attributes(decision.present_key.present_file, wish.mode, wish.owner, wish.group)
@@ -200,6 +201,11 @@ class _New:
     decision: Decision
     key: PrivateKey
     file: _files.NewFile
+
+
+def _describe_replacement(new: _New) -> key_removal.Replacement:
+    old = new.decision.present_key
+    return key_removal.Replacement(new.decision.present_permit, old.facts, old.present_file, new.file)
 
 
 def _compare_with_certificate(wish: Wish, existing: ExistingKey) -> str | None:

@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     UnsafeTokenRefused,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.kept_requests import KeptRequests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import token_refusals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.key_plan import (
@@ -125,7 +126,8 @@ class Tokens:
         self.warnings += [
             f"the token {token.facts.label!r} has only a part of the private key {part.label!r} (ID "
             f"{part.object_id}): a run was interrupted while writing it. It is unusable, and is removed; if it was "
-            "being recovered, remove the key that now has its label, and run key_recovery again"
+            "being recovered, remove the key that now has its label with private_key, which refuses if that is the "
+            "only copy of a decryption key, and run key_recovery again"
             for part in parts
         ]
         return parts
@@ -336,7 +338,9 @@ class Tokens:
 
     def _remove(self, decision: Decision) -> None:
         with named(decision.wish.key):
-            key_pairs.destroy(decision.present_key.token)
+            key_removal.destroy_on_token(
+                decision.present_permit, decision.present_key.facts, decision.present_key.token
+            )
         self._requests.forget(decision.present_key.facts.key_id)
 
     def _check_labels(self, made: dict[Decision, ExistingKey]) -> None:

@@ -7,8 +7,8 @@
 1. Read and check every option.
 2. Look at every place: the files (keys_in_files.py), the tokens (keys_on_tokens.py).
 3. Decide for every key (key_plan.py).
-4. Ask the controller about keys that may go only when their archive is confirmed; until it has answered, nothing at all
-   is changed.
+4. Ask the controller about keys that may go only when their archive is confirmed (key_removal.py); until it has
+   answered, nothing at all is changed.
 5. Generate what is missing, and write: each key whole or not at all. Tokens first, since they refuse more often.
 6. Report from what is then there.
 
@@ -18,20 +18,21 @@ A killed run leaves a part of 5, and the next run goes on. Of two runs at once, 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import key_report as report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.key_plan import (
     Decision,
     ExistingKey,
     Wish,
+    add_removals,
     decide,
     read_wishes,
-    relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate.keys_in_files import Files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -43,7 +44,7 @@ def run(task: HostTask) -> FlowResult:
     """The whole process.
 
     Without a step, the result's relay is ``{"proofs": {key_id: base64}}`` (see _statements/signing_proof.py), or
-    ``{"unconfirmed": [{"key", "key_id", "sealed_key"}]}``, and then nothing was changed. With the step ``confirmed``,
+    ``{"unconfirmed": [members of a Removal]}``, and then nothing was changed. With the step ``confirmed``,
     the task's relay ``{"confirmed": {key_id: sealed_key}}`` names the records that the controller has found in the
     vault; ``sealed_key`` is the digest in this host's receipt, or None. In both, ``"belongs": [key reference]`` of the
     task's relay names the places where an archived key belongs. With the step ``prove`` and the relay
@@ -78,10 +79,15 @@ def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: s
     receipted = _receipts.find_expected(receipts, missing)
     belongs = {*relay.get("belongs", ()), *receipted}
     decisions = [decide(wish, key, places.of(wish), wish.key in belongs) for wish, key in zip(wishes, existing)]  # 3
+    decisions = add_removals(decisions, state_dir)
+    for decision in decisions:
+        if decision.action not in ("none", "lose"):
+            places.of(decision.wish).check(decision)
     question = _ask_for_locations(decisions, receipts) if relay.get("locate") else None
-    question = question or _require_confirmed(decisions, task)  # 4
+    question = question or _ask_for_confirmation(decisions, task.step)  # 4
     if question:
         return FlowResult(False, [report.report_unchanged(decision) for decision in decisions], relay=question)
+    decisions = [_add_permit(decision, relay.get("confirmed", {})) for decision in decisions]
     if relay.get("announce") and not task.check_mode:
         predicted = [report.report_predicted(decision).row for decision in decisions]
         if any(row["changed"] for row in predicted):
@@ -195,30 +201,17 @@ def _prove(wishes: Sequence[Wish], places: _Places, key_ids: list[str]) -> dict[
     return proofs
 
 
-def _require_confirmed(decisions: Sequence[Decision], task: HostTask) -> dict | None:
-    going = [decision for decision in decisions if relies_on_archive(decision)]
-    if task.step == "confirmed":
-        confirmed = task.relay.get("confirmed", {}) if isinstance(task.relay, dict) else {}
-        for decision in going:
-            _check_confirmed(decision, confirmed)
+def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> dict[str, list[dict[str, object]]] | None:
+    """Return the relay that asks the controller about archives, or None if no answer is needed."""
+    if step == "confirmed":
         return None
-    if task.step is not None:
+    if step is not None:
         raise OptionError("step: is internal and set by the collection only; leave it out")
-    return {"unconfirmed": [_ask_about(decision) for decision in going]} if going else None
+    unconfirmed = [asdict(each.removal) for each in decisions if each.removal and each.removal.needs_archive]
+    return {"unconfirmed": unconfirmed} if unconfirmed else None
 
 
-def _ask_about(decision: Decision) -> dict:
-    receipt = decision.present_key.receipt
-    sealed_key = receipt.sealed_key if receipt else None
-    return {"key": decision.wish.key, "key_id": decision.present_key.facts.key_id, "sealed_key": sealed_key}
-
-
-def _check_confirmed(decision: Decision, confirmed: dict) -> None:
-    """The vault's record and this host's own receipt must name the same sealed key: neither alone is enough."""
-    receipt, key_id = decision.present_key.receipt, decision.present_key.facts.key_id
-    if receipt is None or confirmed.get(key_id) != receipt.sealed_key:
-        raise NotArchivedRefused(
-            f"{decision.wish.key}: the key {key_id[:16]}... may have encrypted data, and its archive is not "
-            "confirmed, so it is neither removed nor replaced. Archive it with key_archive, or give "
-            "destroy_unarchived: true to destroy it permanently"
-        )
+def _add_permit(decision: Decision, confirmed: Mapping[str, str]) -> Decision:
+    if decision.removal is None:
+        return decision
+    return replace(decision, permit=key_removal.authorize(decision.removal, confirmed))

@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     eligibility,
+    encryption_evidence,
     evidence_gathering,
     folder_certificates,
     reading,
@@ -258,6 +259,7 @@ def _make_evidence_row(known: Evidence, receipt: Receipt | None) -> dict:
     return {
         "certificates": [_make_certificate_row(key, named, known.facts.key_id) for key, named in certificates],
         "certified_usages": _list_certified_usages(known),
+        "may_have_encrypted": encryption_evidence.may_have_encrypted(known),
         "ssh_uses": list(known.ssh_uses[:_MOST_REPORTED]),
         "receipt": receipt
         and {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number},

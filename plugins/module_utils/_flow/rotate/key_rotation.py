@@ -20,7 +20,7 @@
 - Step ``announced``: the services know: an old key that signs is removed, with its request; then what was remembered
   goes. The new key must be in its place, and whole. Only what this host noted as replaced (rotation_notes.py) is
   removed, and what it is declared to be destroys no key: it must be known to sign, and nothing
-  (rotation_evidence.py) may show that it could have encrypted. The certificate of an old key stays in any case.
+  (key_removal.py) may show that it could have encrypted. The certificate of an old key stays in any case.
 
 After a kill in 3 the key is the successor already: the next run sees that by what is remembered, and goes on. As long
 as it is remembered, ``switch`` says "changed", so that the services are told.
@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import (
     KEY_FILE_LIMIT,
@@ -53,7 +53,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import (
     predecessors,
     rotation_certificates,
-    rotation_evidence,
     rotation_notes,
     rotation_relay,
 )
@@ -161,7 +160,9 @@ def _look(item: dict, state_dir: str) -> _Key:
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     if key.item["rotation_dir"] and os.path.lexists(stray := names.next_of(key.path)):
-        warnings.append(f"{stray}: this successor is outside rotation_dir, and is ignored; remove it with private_key")
+        warnings.append(
+            f"{stray}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"
+        )
     receipt = _receipts.read_receipt(state_dir, key.next.key_id) if key.next else None
     return {
         "archived": predecessors.read_sealed_key(key.now, state_dir),
@@ -202,7 +203,9 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
             f"{key.path}: a successor exists, but there is no key to replace; generate one with private_key"
         )
     if key.now.key_id == key.next.key_id:
-        raise KeyExists(f"{key.next_path}: is the current key, not a successor; remove it and run again")
+        raise KeyExists(
+            f"{key.next_path}: is a copy of the current key {key.path}, not a successor; remove this copy and run again"
+        )
     load_sound(key.next_path, key.item["passphrase"])
     _files.needs_attributes(*_choose_attributes(key))
     if not key_bundles.is_wanted(key.item) and certificate_files.read_own(key.path, key.now.key_id, None):
@@ -293,21 +296,31 @@ def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str])
         return _make_row_of_switch(key, key.state, False)
     old = key.locate_old(key.begun.old_key_id)
     facts = read_facts(old, key.item["passphrase"])
-    reason = _find_reason_to_keep(key, facts, old, state_dir, recorded)
-    if reason is None:
-        # Its certificate stays: it is public, and verifies what the key has signed.
-        for option in filter(key.item.get, ("request", "key")):
-            _files.remove(key.locate_old(key.begun.old_key_id, option))
-    elif facts is not None and not _may_encrypt(facts, key.item):
-        warnings.append(f"{old}: the old key is kept, although it is declared as a signing key: {reason}")
+    reason = _find_reason_to_keep(key, facts, state_dir, recorded)
+    if facts is not None:
+        reason = reason or _remove_signing_key(key, facts, state_dir)
+        if reason and not _may_encrypt(facts, key.item):
+            warnings.append(f"{old}: the old key is kept, although it is declared as a signing key: {reason}")
     names.forget(state_dir, key.path)
     return {**_make_row_of_switch(key, "current", True, key.begun), "old": old if os.path.lexists(old) else None}
 
 
-def _find_reason_to_keep(
-    key: _Key, facts: KeyFacts | None, old: str, state_dir: str, recorded: list[str]
-) -> str | None:
-    """None when the old key may go. This is the one place where a rotation destroys a key."""
+def _remove_signing_key(key: _Key, facts: KeyFacts, state_dir: str) -> str | None:
+    """Remove a replaced key and its CSR; or keep both, and return why the key may have encrypted data."""
+    old = key.locate_old(facts.key_id)
+    removal = predecessors.inspect_removal(facts, old, key.item, state_dir)
+    if removal.needs_archive:
+        return removal.reason
+    permit = key_removal.authorize(removal, confirmed={})
+    # Its certificate stays: it is public, and verifies what the key has signed.
+    if key.item["request"]:
+        _files.remove(key.locate_old(facts.key_id, "request"))
+    key_removal.remove_file(permit, facts, old)
+    return None
+
+
+def _find_reason_to_keep(key: _Key, facts: KeyFacts | None, state_dir: str, recorded: list[str]) -> str | None:
+    """Return why this rotation may not remove the old key, whatever its usage; otherwise None."""
     if facts is None or key.begun is None or key.now is None or facts.key_id != key.begun.old_key_id:
         return "its file is missing or holds another key"
     if facts.key_id == key.now.key_id:
@@ -316,4 +329,4 @@ def _find_reason_to_keep(
         return "this host has no record that it was replaced"
     if facts.key_id in recorded:
         return "the vault has an archive record of it, so it may have encrypted data"
-    return rotation_evidence.may_have_encrypted(facts, old, key.item, state_dir)
+    return None

@@ -10,14 +10,21 @@ that no rotation on this host has noted (rotation_notes.py).
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_evidence, rotation_notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files as names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+
+HOW_TO_REMOVE = (
+    "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"
+)
 
 
 def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Iterator[dict]:
@@ -30,14 +37,33 @@ def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Ite
             continue
         if facts.key_id not in noted:
             warnings.append(
-                f"{old}: this host has no record that a rotation replaced it, so it is kept; remove it with "
-                "private_key when nothing needs it"
+                f"{old}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
         yield {
             **{"key": old, "key_id": facts.key_id, "replaced": noted.get(facts.key_id)},
-            "signs": rotation_evidence.may_have_encrypted(facts, old, item, state_dir) is None,
+            "signs": inspect_removal(facts, old, item, state_dir).reason is None,
             **{"archived": read_sealed_key(facts, state_dir), "modified": names.read_modified(old)},
         }
+
+
+def inspect_removal(facts: KeyFacts, key: str, item: Mapping[str, Any], state_dir: str) -> key_removal.Removal:
+    """Evaluate the removal of a replaced key.
+
+    Args:
+        key: its key reference now.
+        item: the options of the key that replaces it.
+    """
+    certificates = names.list_old_public_files(item, facts.key_id)
+    paths = [key, item["key"]]
+    if reference.is_token(key):
+        # On a token, an old signing key may be destroyed at the switch, before its certificate gets another name.
+        certificates += [item[option] for option in ("certificate", "request") if item[option]]
+        paths = []
+    candidate = key_removal.Candidate(key, facts, item["usage"], paths, certificates)
+    try:
+        return key_removal.inspect([candidate], state_dir)[0]
+    except StateError as error:  # a damaged receipt is a receipt
+        return key_removal.Removal(key, facts.key_id, str(error), None, is_signing_key=False, is_waived=False)
 
 
 def read_sealed_key(facts: KeyFacts | None, state_dir: str) -> str | None:

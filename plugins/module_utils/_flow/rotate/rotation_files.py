@@ -24,6 +24,7 @@ import stat
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -75,6 +76,15 @@ def list_public(item: Mapping) -> list[str]:
     """Which of ``certificate`` and ``request`` are files of their own."""
     options = ("request",) if key_bundles.is_wanted(item) else ("certificate", "request")
     return [option for option in options if item[option]]
+
+
+def list_old_public_files(item: Mapping[str, Any], key_id: str) -> list[str]:
+    """Return the paths at which the certificate and the CSR of a predecessor may be."""
+    paths = []
+    for rotation_dir in dict.fromkeys([item.get("rotation_dir"), None]):
+        located = {**item, "rotation_dir": rotation_dir}
+        paths += [old_of(aside(located, option), key_id) for option in ("certificate", "request") if item.get(option)]
+    return paths
 
 
 def check_directories(items: Sequence[Mapping]) -> None:
@@ -191,7 +201,8 @@ def keep(path: str, name: str) -> None:
             is_regular = all(stat.S_ISREG(status.st_mode) for status in both)
             if not is_regular or _files.read_file(path) != _files.read_file(name):
                 raise FileError(
-                    f"{name}: another file has this name, which is reserved for {path}; move it away"
+                    f"{name}: another file has this name, which is reserved for {path}; move it away, and keep it: it "
+                    "may be the only copy of a key"
                 ) from error
             os.unlink(second, dir_fd=target)
             os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)

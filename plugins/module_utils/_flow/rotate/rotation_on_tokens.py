@@ -18,11 +18,12 @@ certificate and the request are files, with the same endings.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import lock_folder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import (
     predecessors,
@@ -139,7 +140,10 @@ def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
     if begun is not None and len(mine) > 1:  # killed while the label had both
         mine = [key for key in mine if key.key_id == begun.key_id] or mine
     if len(mine) > 1:
-        raise KeyExists(f"{len(mine)} keys on the token have the label {label!r}; remove the one that is not in use")
+        raise KeyExists(
+            f"{len(mine)} keys on the token have the label {label!r}; give the one that is not in use another label. "
+            "Destroy it only if it is archived or only signs: it may be the only copy"
+        )
     now, coming = next(iter(mine), None), next(iter(token.private(names.next_of(label))), None)
     if coming is not None and now is not None and coming.key_id == now.key_id:
         coming = None  # the rest of a switch
@@ -148,17 +152,45 @@ def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
         for key in token.objects
         if key.kind == "private_key" and key.key_id and key.label == names.old_of(label, key.key_id)
     )
-    found_problem = _find_problem(item, token, now, coming)
+    found_problem = _find_problem(item, token, now, coming, state_dir)
     return _Key(item, label, token, now, coming, olds, begun, found_problem)
 
 
-def _find_problem(item: dict, token: OpenToken, now: TokenObject | None, coming: TokenObject | None) -> str | None:
+def _find_problem(
+    item: dict, token: OpenToken, now: TokenObject | None, coming: TokenObject | None, state_dir: str
+) -> str | None:
     if coming is None:
         return None
     problem = rotation_certificates.find_problem(item) or renaming.find_obstacle(coming, token.copies)
-    if problem is None and now is not None and not _only_signs(now):
-        problem = renaming.find_obstacle(now, token.copies)
-    return problem
+    if problem or now is None:
+        return problem
+    obstacle = renaming.find_obstacle(now, token.copies)
+    if obstacle is None or not _only_signs(now):
+        return obstacle
+    removal = _inspect_replaced(item, now, state_dir)
+    if not removal.needs_archive:
+        return None
+    return (
+        f"the old key cannot be relabelled, so the switch would destroy its only copy, and it may have encrypted data "
+        f"({removal.reason}). Set destroy_unarchived: true to lose it permanently"
+    )
+
+
+def _inspect_replaced(item: dict, old: TokenObject, state_dir: str) -> key_removal.Removal:
+    """Evaluate the destruction of a key at the switch, where it cannot be kept for a retention period."""
+    removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
+    return replace(removal, is_waived=item["destroy_unarchived"])
+
+
+def _is_signing_key(item: dict, old: TokenObject, state_dir: str) -> bool:
+    """Return whether neither the token nor any other evidence lets the key have encrypted data."""
+    removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
+    return _only_signs(old) and removal.reason is None
+
+
+def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
+    permit = key_removal.authorize(removal, confirmed={})
+    key_removal.destroy_on_token(permit, token_facts.facts_of(pair.private), pair)
 
 
 def _only_signs(key: TokenObject) -> bool:
@@ -199,12 +231,15 @@ def _make_old_row(key: _Key, old: TokenObject, noted: dict[str, str], state_dir:
     text = uri.rename(key.text, old.label)
     if facts.key_id not in noted:
         warnings.append(
-            f"{text}: this host has no record that a rotation replaced it, so it is kept; remove it with private_key "
-            "when nothing needs it"
+            f"{text}: this host has no record that a rotation replaced it, so it is kept. {predecessors.HOW_TO_REMOVE}"
         )
     return {
-        **{"key": text, "key_id": facts.key_id, "replaced": noted.get(facts.key_id), "signs": _only_signs(old)},
-        **{"archived": predecessors.read_sealed_key(facts, state_dir), "modified": _UNKNOWN},
+        "key": text,
+        "key_id": facts.key_id,
+        "replaced": noted.get(facts.key_id),
+        "signs": _is_signing_key(key.item, old, state_dir),
+        "archived": predecessors.read_sealed_key(facts, state_dir),
+        "modified": _UNKNOWN,
     }
 
 
@@ -239,14 +274,14 @@ def _switch(key: _Key, state_dir: str) -> dict:
     if begun is None or key.token is None:
         raise AssertionError("a key that is switched has begun, on a token")
     with named(key.text):
-        _give_label(key, key.token, begun.key_id, names.next_of(key.label), key.label)
-        _give_label(key, key.token, begun.old_key_id, key.label, names.old_of(key.label, begun.old_key_id))
+        _give_label(key, key.token, begun.key_id, names.next_of(key.label), key.label, state_dir)
+        _give_label(key, key.token, begun.old_key_id, key.label, names.old_of(key.label, begun.old_key_id), state_dir)
     if key.coming is None or not key.switched:
         names.move_public(key.item)
     return _make_row_of_switch(key, "switched", True, begun)
 
 
-def _give_label(key: _Key, token: OpenToken, key_id: str, before: str, after: str) -> None:
+def _give_label(key: _Key, token: OpenToken, key_id: str, before: str, after: str, state_dir: str) -> None:
     """Nothing where the key has its label; what a killed run left beside it goes."""
     pairs = {label: _find_pair(token, key_id, label) for label in (before, after)}
     pair = pairs[before]
@@ -255,13 +290,13 @@ def _give_label(key: _Key, token: OpenToken, key_id: str, before: str, after: st
     if pair is None:
         return
     if pairs[after] is not None:
-        key_pairs.destroy(pair)
+        key_pairs.destroy(pair)  # the same key stays under its new label
     elif renaming.find_obstacle(pair.private, token.copies) is None:
         facts = token_facts.facts_of(pair.private)
         wanted = renaming.Named(pair, str(facts.bound_usage), facts.algorithm, after, token_halves.prove)
         renaming.rename(token.session, token.facts.label, token.copies, wanted)
     elif _only_signs(pair.private):
-        key_pairs.destroy(pair)
+        _destroy(_inspect_replaced(key.item, pair.private, state_dir), pair)
     token.survey(in_full=True)
 
 
@@ -299,8 +334,8 @@ def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str])
     _remove_lone_half(key.token, old_id, names.old_of(key.label, old_id))
     pair = _find_pair(key.token, old_id, names.old_of(key.label, old_id))
     if pair is not None and not _may_encrypt(pair.private):
-        if _only_signs(pair.private) and old_id not in recorded and _receipts.read_receipt(state_dir, old_id) is None:
-            key_pairs.destroy(pair)
+        if old_id not in recorded and _is_signing_key(key.item, pair.private, state_dir):
+            _destroy(_inspect_replaced(key.item, pair.private, state_dir), pair)
             key.token.survey(in_full=True)
         else:
             warnings.append(f"{key.text}: the old key {old_id[:16]}... is kept, because it may have encrypted data")

@@ -1,0 +1,86 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Copies what the inventory and the proofs show about absent agents into the vault's notes (absences.py)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, list_roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def record_absent(
+    vault: Vault,
+    recovery_groups: Sequence[Mapping[str, Any]],
+    revisions: Iterable[Record] = (),
+    has_all_groups: bool = False,
+) -> bool:
+    """Note the agents whom these groups report as lost, and those of the revisions who have left.
+
+    Args:
+        has_all_groups: these are the groups of the whole inventory. Otherwise a recorded group with another name may
+            belong to other hosts, and its agents have not left.
+
+    Returns:
+        Whether a note was added.
+    """
+    if not recovery_groups:
+        return False
+    roster = list_roster(recovery_groups)
+    states: dict[str, str] = {}
+    certificates: dict[str, bytes] = {}
+    for agent in roster.agents:
+        if agent.is_lost:
+            states[agent.agent_id] = absences.LOST
+            certificates[agent.agent_id] = agent.signing_certificate
+    # An agent whose certificate cannot be read is missing from the roster, but has not left.
+    for revision in () if roster.problems else revisions:
+        for group in revision.groups:
+            if not has_all_groups and group.name not in roster.group_names:
+                continue
+            for recorded in group.agents:
+                if recorded.agent_id not in roster.agent_ids:
+                    states[recorded.agent_id] = absences.LOST if roster.is_lost(group.name, recorded) else absences.LEFT
+                    certificates[recorded.agent_id] = recorded.signing_certificate
+    return _add_missing(vault, states, certificates)
+
+
+def _add_missing(vault: Vault, states: Mapping[str, str], certificates: Mapping[str, bytes]) -> bool:
+    if not states:
+        return False
+    noted = absences.read(vault, certificates)
+    proofs = agent_proofs.read(vault, {agent_id: certificates[agent_id] for agent_id in noted})
+    changed = False
+    for agent_id, state in states.items():
+        if agent_id not in noted or noted[agent_id].is_cancelled_by(proofs.get(agent_id)):
+            absences.add(vault, agent_id, state)
+            changed = True
+    return changed
+
+
+def record_proofs(vault: Vault, roster: Roster) -> bool:
+    """Note failed proofs, and proofs that cancel a note, because an archiver's credential cannot read proofs.
+
+    Returns:
+        Whether a note was added.
+    """
+    noted = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in roster.agents})
+    changed = False
+    for agent in roster.agents:
+        if agent.proof is None or agent.is_lost:
+            continue
+        absence = noted.get(agent.agent_id)
+        if absence is None and agent.proof.failed:
+            absences.add(vault, agent.agent_id, absences.FAILED)
+            changed = True
+        elif absence is not None and absence.is_cancelled_by(agent.proof):
+            envelope = agent_proofs.read_envelope(vault, agent.proof, agent.signing_certificate)
+            absences.add_proof(vault, agent.agent_id, envelope)
+            changed = True
+    return changed

@@ -1,0 +1,96 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The vault's notes that an agent is lost, has left or has failed a proof (docs/formats.md, "Absent agents").
+
+They reach tasks that have no recovery groups or an outdated inventory, and credentials that cannot read proofs.
+
+Invariant: a note only makes the collection more cautious. It keeps a key on its host and causes a request for a proof.
+It never lets anything be destroyed, because anyone with an archiver's credential can write one. A later proof that the
+agent has signed cancels it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+LOST = "lost"
+LEFT = "left"
+FAILED = "failed"
+_PROVEN = "proven"
+_FORMAT = "keyops-agent-state/1"
+_MEMBERS = ("agent_id", "state", "proof")
+
+
+@dataclass(frozen=True)
+class Absence:
+    """The last note against an agent. ``since`` is empty if its time cannot be believed."""
+
+    state: str
+    since: str
+
+    def is_cancelled_by(self, proof: Proof | None) -> bool:
+        """Return whether the proof passed after this note. A proof from the future does not count yet."""
+        if proof is None or proof.failed:
+            return False
+        return self.since < proof.created <= times.write_time(times.now())
+
+
+def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Absence]:
+    """Return, by agent ID, the absences that no proof among the notes cancels."""
+    try:
+        series = numbered.read(vault, paths.agent_state, signing_certificates)
+    except VaultForbidden:  # only the duty destroyer, which removes no key from a host
+        return {}
+    absences = {}
+    for agent_id, contents in series.items():
+        absence = _evaluate(agent_id, signing_certificates[agent_id], contents)
+        if absence:
+            absences[agent_id] = absence
+    return absences
+
+
+def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[bytes]) -> Absence | None:
+    now = times.write_time(times.now())
+    absence = None
+    for content in contents:
+        note = notes.load(content, _FORMAT, _MEMBERS)
+        if note is None or note["state"] not in (LOST, LEFT, FAILED, _PROVEN):
+            absence = Absence(LOST, since="")
+        elif note["state"] != _PROVEN:
+            # No proof could follow a note that is dated in the future.
+            absence = Absence(note["state"], note["created"] if note["created"] <= now else "")
+        elif absence and absence.is_cancelled_by(_verify(note["proof"], agent_id, signing_certificate)):
+            absence = None
+    return absence
+
+
+def _verify(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | None:
+    try:
+        envelope = canonical.decode(encoded)
+    except FormatError:
+        return None
+    return next(iter(Proof.list_verified([envelope], signing_certificate, agent_id=agent_id)), None)
+
+
+def add(vault: Vault, agent_id: str, state: str) -> None:
+    """Append a note that the agent is lost, has left or has failed a proof."""
+    _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=state, proof=""))
+
+
+def add_proof(vault: Vault, agent_id: str, envelope: bytes) -> None:
+    """Append a copy of the proof that cancels an absence, for credentials that cannot read proofs."""
+    _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=_PROVEN, proof=canonical.encode(envelope)))
+
+
+def _append(vault: Vault, agent_id: str, content: bytes) -> None:
+    numbered.add(vault, paths.agent_state, {agent_id: lambda _number: content})

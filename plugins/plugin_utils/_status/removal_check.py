@@ -1,0 +1,174 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decides whether the vault lets a host give up a key that may have encrypted data.
+
+This is the controller side of module_utils/_flow/key_removal.py. It confirms an archive only if all of this is true:
+
+1. The vault is not known to be rolled back or migrated.
+2. The vault has the archive that the host's receipt names, complete and not frozen (confirmed_archives.py).
+3. Today's agents can recover that archive (assessment.py, as for the status). Agents whom the vault records as absent
+   do not count (absences.py).
+
+Signing keys and keys with ``destroy_unarchived`` never come here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FrozenRefused,
+    KeyopsError,
+    NotArchivedRefused,
+    VaultMoved,
+    VaultRolledBack,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations, survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+_WAIVER = "set destroy_unarchived: true in its item to lose it permanently"
+_ARCHIVE = "run the playbook archive (or key_archive) while the key is listed as present"
+_ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absences.FAILED: "having failed a proof"}
+#: Keys that one error describes.
+_SHOWN = 10
+
+
+def confirm(
+    vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
+) -> dict[str, str]:
+    """Return what ``key_removal.authorize`` needs on the host: the confirmed sealed key by key ID.
+
+    Raises:
+        KeyopsError: of the class of the first refusal, with the refusals of the first keys.
+    """
+    refusals = list(find_refusals(vault, recovery_groups, removals).values())
+    if refusals:
+        raise type(refusals[0])(join_refusals(refusals))
+    return {removal.key_id: removal.sealed_key for removal in removals if removal.sealed_key}
+
+
+def join_refusals(refusals: Sequence[KeyopsError]) -> str:
+    """Return one message for several refusals."""
+    messages = [str(refusal) for refusal in refusals[:_SHOWN]]
+    if len(refusals) > _SHOWN:
+        messages.append(f"{len(refusals) - _SHOWN} more keys are kept")
+    return ". ".join(messages)
+
+
+def find_refusals(
+    vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
+) -> dict[str, KeyopsError]:
+    """Return, by key reference, why each key that must stay on its host may not be removed.
+
+    Args:
+        recovery_groups: today's agents. If empty, they are taken from each archive.
+    """
+    removals = [removal for removal in removals if removal.needs_archive]
+    if not removals:
+        return {}
+    if vault is None or isinstance(vault, EmptyVault):
+        return {removal.key: _refuse_unarchived(removal, has_vault=False) for removal in removals}
+    if stale := _find_staleness(vault):  # 1
+        return {removal.key: _refuse(type(stale), removal, str(stale), "") for removal in removals}
+    key_ids = {removal.key_id for removal in removals}
+    keys = survey.read_keys(vault, key_ids)
+    archives = confirmed_archives.read(vault, key_ids, {key_id: keys[key_id].revisions for key_id in key_ids})
+    rosters = _Rosters(vault, recovery_groups)
+    refusals = {}
+    for removal in removals:
+        key = keys[removal.key_id]
+        refusal = _check_archive(removal, key, archives) or _check_agents(removal, key, rosters)  # 2, 3
+        if refusal:
+            refusals[removal.key] = refusal
+    return refusals
+
+
+def _find_staleness(vault: Vault) -> KeyopsError | None:
+    if move := event_log.find_move(vault):
+        return VaultMoved(f"the vault was migrated to {move.destination}; set keyops_vault to that one")
+    if message := known_heads.explain_rollback(vault):
+        return VaultRolledBack(message)
+    return None
+
+
+class _Rosters:
+    """Today's agents for each archive. Each distinct set of agents is read once."""
+
+    def __init__(self, vault: Vault, recovery_groups: Sequence[Mapping[str, Any]]) -> None:
+        self._vault = vault
+        self._recovery_groups = recovery_groups
+        self._known: dict[frozenset[tuple[str, bytes]], Roster] = {}
+
+    def read(self, key: ArchivedKey) -> Roster:
+        """Return the agents of the task's groups or, without any, those of the key's latest revision."""
+        recorded = (
+            [] if self._recovery_groups else [agent for group in key.revisions[-1].groups for agent in group.agents]
+        )
+        identity = frozenset((agent.agent_id, agent.signing_certificate) for agent in recorded)
+        if identity not in self._known:
+            self._known[identity] = read_roster(self._vault, self._recovery_groups, [key.revisions])
+        return self._known[identity]
+
+
+def _check_archive(removal: Removal, key: ArchivedKey, archives: ConfirmedArchives) -> KeyopsError | None:
+    if key.is_destroyed or key.condemned_by:
+        cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
+        return _refuse(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER}")
+    if key.freeze and not key.freeze.lifted_for:
+        remedy = f"Have its agents unfreeze it (playbook agents with keyops_unfreeze={key.key_id}), or {_WAIVER}"
+        return _refuse(FrozenRefused, removal, f"it is frozen ({key.freeze.reason})", remedy)
+    if not archives.include(removal.key_id, removal.sealed_key):
+        return _refuse_unarchived(removal, has_vault=True)
+    return None
+
+
+def _check_agents(removal: Removal, key: ArchivedKey, rosters: _Rosters) -> KeyopsError | None:
+    # Anyone who can write records can name today's agents in one. Only the archive that the host sealed counts.
+    own = replace(key, revisions=tuple(item for item in key.revisions if item.sealed_key == removal.sealed_key))
+    roster = rosters.read(own)
+    cautious = roster.exclude_absent()
+    found = assessment.assess(own, cautious)
+    if found.is_recoverable:
+        return None
+    absent = [agent for agent in roster.agents if agent.absence]
+    if assessment.assess(own, roster).is_recoverable:
+        states = ", ".join(f"{agent.name} as {_ABSENCES[agent.absence or '']}" for agent in absent)
+        cause = f"today's agents cannot recover it, because the vault records {states}"
+        remedy = "If they are agents again, run the playbook agents, which asks for their proofs. Otherwise replace"
+    else:
+        cause = f"today's agents cannot recover it: {explanations.explain_obstacle(found, cautious).text}"
+        remedy = "Replace"
+    remedy += f" lost agents in the inventory, if it still lists any, and {_ARCHIVE}; or {_WAIVER}"
+    return _refuse(NotArchivedRefused, removal, cause, remedy)
+
+
+def _refuse_unarchived(removal: Removal, has_vault: bool) -> KeyopsError:
+    if removal.is_signing_key and removal.sealed_key is None:
+        remedy = f"Keep it until its data is decrypted, then {_WAIVER}"
+        return _refuse(NotArchivedRefused, removal, "a signing key is never archived", remedy)
+    if not has_vault:
+        remedy = f"Set vault: (keyops_vault) and archive it, or {_WAIVER}"
+        return _refuse(NotArchivedRefused, removal, "without a vault, its archive cannot be confirmed", remedy)
+    why = "the vault has no recoverable archive of it" if removal.sealed_key else "this host has no receipt for it"
+    return _refuse(NotArchivedRefused, removal, f"it is not archived ({why})", f"First {_ARCHIVE}, or {_WAIVER}")
+
+
+def _refuse(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:
+    message = (
+        f"{show(removal.key)}: the key {removal.key_id[:16]}... is neither removed nor replaced, because this may be "
+        f"its only usable copy. It may have encrypted data ({show(str(removal.reason))}), and {cause}"
+    )
+    return error_class(f"{message}. {remedy}" if remedy else message)
