@@ -14,6 +14,7 @@ version_added: 1.0.0
 description:
   - Fails unless the current agents can recover every decryption key of the host. Returns the keys to remove and the
     certificates to revoke. The playbook C(retire_host) removes and revokes them.
+  - Certificates are returned only for keys that end with the host, not for keys that it has exported or imported.
   - A vault server requires the duty C(migrator).
 options:
   host:
@@ -26,10 +27,19 @@ options:
       exist.
     type: dict
   expendable:
-    description: Paths of keys that may be removed although they are not archived.
+    description: >-
+      Paths of keys that may be removed, with their predecessors, successors and copies, although the current agents
+      cannot recover them.
     type: list
     elements: str
     default: []
+  record:
+    description: >-
+      Whether to record the retirement. Set this before the keys are removed, so that no run generates new ones after an
+      interruption.
+    type: bool
+    default: false
+    version_added: 1.1.0
   finish:
     description: >-
       Whether to remove the host's state and record the retirement. Set this after the keys have been removed.
@@ -100,6 +110,7 @@ ARGUMENT_SPEC = {
     "host": {"type": "str", "required": True},
     "found": {"type": "dict"},
     "expendable": {"type": "list", "elements": "str", "default": []},
+    "record": {"type": "bool", "default": False},
     "finish": {"type": "bool", "default": False},
     "rebuilt": {"type": "bool", "default": False},
 }

@@ -71,6 +71,18 @@ class FoundKey:
     is_declared: bool
     row: Mapping = field(repr=False, compare=False)
 
+    @property
+    def evidence(self) -> Mapping[str, object]:
+        """Return the row's evidence; empty if it has none."""
+        evidence = self.row.get("evidence")
+        return evidence if isinstance(evidence, Mapping) else {}
+
+    @property
+    def reason_to_keep(self) -> str | None:
+        """Return why the key may have encrypted data, as the host has evaluated it; None if it has only signed."""
+        reason = self.evidence.get("may_have_encrypted", "the search did not examine its usage")
+        return None if reason is None else str(reason)
+
 
 @dataclass(frozen=True)
 class Search:

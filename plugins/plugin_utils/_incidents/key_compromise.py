@@ -40,6 +40,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 _DECIDE = "Add {} to keyops_compromised_keys if the host had the key, or else to keyops_spared_keys."
+_ONLY_COPY = (
+    "Keep {} for now: it may have encrypted data, and today's agents cannot recover it, so this may be the only usable "
+    "copy. Decrypt its data, or make it recoverable with the playbook archive. Then remove it, and run this again."
+)
 
 
 def run(task: ControllerTask) -> dict:
@@ -209,6 +213,7 @@ def _list_left(
     agents = [
         each.name for each in survey.roster.agents if {each.agent_id, each.signer_id} & key_ids and not each.is_lost
     ]
+    only_copies = _find_only_copies(survey, key_ids, searches)
     steps = (
         (sorted(unknown), "Correct the key ID {}, which neither the vault nor a host has, or give its certificate."),
         (_list_undecided(task, key_ids), _DECIDE),
@@ -218,9 +223,10 @@ def _list_left(
             "Fix what prevented the rotation of {}, and run this again.",
         ),
         (
-            compromise_report.list_copies(searches, key_ids, False),
+            compromise_report.list_copies(searches, key_ids - only_copies, False),
             "Remove {}, or add it to keyops_keys, and run this again.",
         ),
+        (compromise_report.list_copies(searches, only_copies, False), _ONLY_COPY),
         ([name for name, search in searches.items() if search.failure], "Fix the failure on {}, and run this again."),
         (agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
         (
@@ -229,6 +235,16 @@ def _list_left(
         ),
     )
     return [text.format(", ".join(names)) for names, text in steps if names]
+
+
+def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, Search]) -> set[str]:
+    """Return the stolen keys on hosts that may have encrypted data, and that today's agents cannot recover."""
+    found = set()
+    for search in searches.values():
+        for key in search.keys:
+            if key.key_id in key_ids and key.reason_to_keep:
+                found.add(str(key.key_id))
+    return {key_id for key_id in found if key_id not in survey.keys or not survey.keys[key_id].is_recoverable}
 
 
 def _write_report(

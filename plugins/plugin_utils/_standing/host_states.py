@@ -11,7 +11,7 @@ requests from before it was rebuilt stay void.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -30,11 +30,15 @@ _REMEDIES = {
 
 @dataclass(frozen=True)
 class HostState:
-    """The last note of a host; ``state`` is empty if it has none. A damaged note counts as a compromise."""
+    """The last note of a host; ``state`` is empty if it has none. A damaged note counts as a compromise.
+
+    ``is_compromised`` stays true if a compromised host is then retired, until it is rebuilt.
+    """
 
     state: str = ""
     reason: str = ""
     created: str = ""
+    is_compromised: bool = False
 
     @property
     def is_out(self) -> bool:
@@ -50,7 +54,16 @@ def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, HostState]:
     """By host."""
     names = {notes.hash_host(host): host for host in hosts}
     series = numbered.read(vault, paths.host_state, names)
-    return {names[name]: _parse(found[-1]) if found else HostState() for name, found in series.items()}
+    return {names[name]: _fold(found) for name, found in series.items()}
+
+
+def _fold(contents: Iterable[bytes]) -> HostState:
+    last = HostState()
+    for content in contents:
+        note = _parse(content)
+        is_compromised = note.state == COMPROMISED or (note.state == RETIRED and last.is_compromised)
+        last = replace(note, is_compromised=is_compromised)
+    return last
 
 
 def read(vault: Vault, host: str) -> HostState:

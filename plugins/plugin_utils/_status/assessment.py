@@ -112,6 +112,11 @@ class Recoverability:
         return self.obstacle is None
 
     @property
+    def needs_attention(self) -> bool:
+        """Return whether it should be recoverable and is not."""
+        return not self.is_recoverable and not self.key.is_destroyed
+
+    @property
     def risks(self) -> tuple[str, ...]:
         """Why a recoverable key is at risk."""
         return () if self.obstacle else self.routes[0].risks

@@ -143,7 +143,10 @@ class Files:
         except FileError as error:
             raise error if str(error).startswith(wish.path) else type(error)(f"{wish.key}: {error}") from error
         except KeyopsError as error:
-            raise KeyExists(f"{wish.key}: {error}; it is neither replaced nor removed") from error
+            remedy = (
+                ". To remove the whole file, give its path as certificate too" if decision.action == "remove" else ""
+            )
+            raise KeyExists(f"{wish.key}: {error}; it is neither replaced nor removed{remedy}") from error
 
     def prove(self, wish: Wish, existing: ExistingKey) -> bytes | None:
         """A signing key's statement that it signs (_statements/signing_proof.py)."""

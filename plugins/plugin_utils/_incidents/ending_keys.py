@@ -1,0 +1,126 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decides which keys end with a host, so that its retirement revokes their certificates and no others.
+
+A host has proven to have every key that it generated or imported, but an enrolment station or an import host has held
+other people's keys. A key outlives the host if it was exported, was imported from a PKCS#12 file, had left the host
+before the retirement, or is also on a host in service.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: The action of the events of a retirement.
+ACTION = "retire_host"
+_PAGE = 200
+
+
+@dataclass(frozen=True)
+class RetiringHost:
+    """What is known about the host.
+
+    Attributes:
+        proven: the IDs of the keys that it has proven to have had.
+        present: the IDs of the keys that the retirement removes from it.
+        others: the other hosts of the inventory.
+    """
+
+    name: str
+    proven: Collection[str]
+    present: Collection[str]
+    others: Collection[str]
+
+
+@dataclass(frozen=True)
+class EndingKeys:
+    """The IDs of the keys that end with the host, and by key ID why each other key of it does not."""
+
+    ending: frozenset[str]
+    outliving: Mapping[str, str]
+
+
+def describe_state(host: str, state: str) -> str:
+    """Return how the event about a host's new state begins."""
+    return f"host {host} is {state}: "
+
+
+def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
+    """Sort the keys that the host has or had."""
+    certified = {each.key_id for each in key_notes.read_certificates(vault, (), host.name)}
+    claimed = certified - set(host.proven)
+    # The host that proved a shared key may have been retired first.
+    provers = signing_register.hosts_of(vault, claimed)
+    states = host_states.read_all(vault, provers.values())
+    inherited = {key_id for key_id, prover in provers.items() if states[prover].state == host_states.RETIRED}
+    key_ids = {*host.proven, *inherited}
+
+    replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
+    here = {*host.present, *(key_id for key_id, name in replaced if name == host.name)}
+    exported, removed = _read_history(vault, host.name)
+    # Of several reasons for one key, the last is shown.
+    reasons = dict.fromkeys(claimed - inherited, "the host has not proven that it has the key")
+    reasons.update(dict.fromkeys((removed - here) & key_ids, "the key was removed from the host earlier"))
+    imported = _find_imported(vault, survey, host.name, key_ids - here - certified)
+    reasons.update(dict.fromkeys(imported, "the key was imported from a PKCS#12 file"))
+    reasons.update(dict.fromkeys(exported & key_ids, "the key was exported or delivered"))
+    reasons.update(dict.fromkeys(_find_shared(vault, host, key_ids, replaced), "other hosts have the key"))
+    return EndingKeys(frozenset(key_ids - reasons.keys()), reasons)
+
+
+def _read_history(vault: Vault, host: str) -> tuple[set[str], set[str]]:
+    """Return the keys that any host has exported, and those that this host removed while it was in service."""
+    exported: set[str] = set()
+    removed: set[str] = set()
+    is_retired = False
+    for event in _walk_events(vault):
+        if event.action == "export":
+            exported.update(key_id for key_id, _detail in event.keys)
+        elif event.action == ACTION and event.detail.startswith(describe_state(host, host_states.RETIRED)):
+            is_retired = True
+        elif event.action == ACTION and event.detail.startswith(describe_state(host, host_states.REBUILT)):
+            is_retired = False
+        elif event.action == "provision" and event.host == host and not is_retired:
+            removed.update(key_id for key_id, detail in event.keys if detail.startswith("removed: "))
+        elif event.action == "recover" and event.host == host:
+            removed.difference_update(key_id for key_id, _detail in event.keys)
+    return exported, removed
+
+
+def _walk_events(vault: Vault) -> Iterable[Event]:
+    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
+    return (event for event in event_statement.parse_all(contents) if event.outcome == "success")
+
+
+def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[str]) -> set[str]:
+    imported = set()
+    for key_id in key_ids:
+        if key_id in survey.keys:
+            locations = [item.place for item in survey.keys[key_id].key.revisions if item.host == host]
+        else:
+            locations = [signing_register.find_place(vault, key_id)]
+        if locations and all(map(reference.is_stored, locations)):
+            imported.add(key_id)
+    return imported
+
+
+def _find_shared(vault: Vault, host: RetiringHost, key_ids: set[str], replaced: set[tuple[str, str]]) -> set[str]:
+    in_service = set(host_keys.list_in_service(vault, host.others))
+    held = {(each.key_id, each.host) for each in key_notes.read_certificates(vault, key_ids)} - replaced
+    for name, keys in places.find_everywhere(vault, in_service).items():
+        held.update((key_id, name) for key_id in keys.values())
+    return {key_id for key_id, name in held if name in in_service} & key_ids

@@ -1,0 +1,112 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Selects the keys that a retirement removes from a host, and checks that none of them would be lost."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class KeyToRemove:
+    """A key on the host, and the declared key whose options apply to it; that is itself if there is no other."""
+
+    key: FoundKey
+    declared: FoundKey
+    is_waived: bool
+
+    def make_row(self) -> dict[str, object]:
+        """Return the row that the filter retired_keys takes."""
+        old = {"key": self.key.path, "key_id": self.key.key_id, "retire": True, "expendable": self.is_waived}
+        return {"key": self.declared.path, "old": [old]}
+
+
+def select(search: Search, host_key_ids: Collection[str], waived: Collection[str]) -> list[KeyToRemove]:
+    """Return the host's declared keys, their predecessors and successors, and other files with the host's keys.
+
+    Args:
+        waived: the declared keys that have ``destroy_unarchived``.
+    """
+    declared = [key for key in search.keys if key.is_declared]
+    selected = []
+    for key in search.keys:
+        origin = key if key.is_declared else _find_rotated(key, declared)
+        # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
+        if origin is None and key.key_id in host_key_ids and key.row.get("container") != "pkcs12":
+            origin = next((each for each in declared if each.key_id == key.key_id), key)
+        if origin is not None:
+            selected.append(KeyToRemove(key, origin, origin.path in waived))
+    return selected
+
+
+def _find_rotated(key: FoundKey, declared: Sequence[FoundKey]) -> FoundKey | None:
+    """Return the declared key of which this one is the successor or a predecessor."""
+    for candidate in declared:
+        name = os.path.basename(candidate.path)
+        if key.path.endswith((f"{name}.next", f"{name}.{(key.key_id or '')[:16]}")):
+            return candidate
+    return None
+
+
+def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
+    """Describe the archived keys among these that today's agents cannot recover, each with its remedy."""
+    lines = []
+    for key_id in sorted(survey.keys.keys() & key_ids):
+        found = survey.keys[key_id]
+        if found.needs_attention:
+            cause = explanations.explain_obstacle(found, survey.roster)
+            lines.append(f"key {key_id[:16]}...: {cause.text}. {cause.remedy}")
+    return lines
+
+
+def require_recoverable(
+    vault: Vault,
+    recovery_groups: Sequence[Mapping[str, Any]],
+    keys: Sequence[KeyToRemove],
+    unrecoverable: Sequence[str],
+) -> None:
+    """Raise NotArchivedRefused if the retirement could lose a key.
+
+    private_key repeats this check on the host, where it sees each key's file and certificates.
+
+    Args:
+        unrecoverable: the result of ``list_unrecoverable`` for the host's keys that were not found on it. The host may
+            have a copy that the search has missed.
+    """
+    removals = [_make_removal(item) for item in keys if item.key.key_id]
+    refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
+    for item in keys:
+        if not item.key.key_id:
+            remedy = "Give its passphrase in keyops_keys; or move the file away, and keep it: it may be the only copy"
+            refusals.append(NotArchivedRefused(f"{show(item.key.path)}: it cannot be read. {remedy}"))
+    refusals += [NotArchivedRefused(show(line.removesuffix("."))) for line in unrecoverable]
+    if refusals:
+        raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}")
+
+
+def _make_removal(item: KeyToRemove) -> Removal:
+    # A copy is described by the declared key, whose usage and certificate the search knows.
+    described = item.declared if item.declared.key_id == item.key.key_id else item.key
+    receipt = described.evidence.get("receipt")
+    return Removal(
+        key=item.key.path,
+        key_id=str(item.key.key_id),
+        reason=described.reason_to_keep,
+        sealed_key=str(receipt.get("sealed_key")) if isinstance(receipt, Mapping) else None,
+        is_signing_key=described.row.get("usage") in SIGNING,
+        is_waived=item.is_waived,
+    )
