@@ -116,6 +116,10 @@ def host_state(host_digest: str, number: int) -> str:
     return f"freezes/host/{host_digest}/{number}"
 
 
+def alarm(key_id: str) -> str:
+    return f"freezes/alarm/{key_id}"
+
+
 def agent_state(agent_id: str, number: int) -> str:
     return f"freezes/agent/{agent_id}/{number}"
 

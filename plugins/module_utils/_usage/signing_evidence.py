@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DeclaredUsageOnlyRefused,
     EvidenceNotReadable,
@@ -50,6 +51,25 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
             f"{name}: only the task states that its usage is {usage}. Give a certificate for it that allows nothing "
             "else, or vouch for it with accept_declared_usage: true"
         )
+
+
+def find_explicit_usage(evidence: Evidence) -> str | None:
+    """Return the signing usage that the key, a certificate, a CSR or the task states explicitly; otherwise None.
+
+    A missing key usage, or a mark that allows everything, also refuses a key, but does not show that it signs. Neither
+    does a declared usage that the key or its receipt contradicts: that is a mistake in the task.
+    """
+    facts = evidence.facts
+    if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
+        return facts.bound_usage
+    bits = {bit for certificate in evidence.own for bit in certificate.key_usage or ()}
+    for usage in ("certificate_signing", "signature"):
+        if bits.intersection(USAGE_BITS[usage]):
+            return usage
+    is_contradicted = facts.bound_usage in _algorithms.NONSIGNING or evidence.receipt_usage is not None
+    if evidence.declared_usage in _algorithms.SIGNING and not is_contradicted:
+        return evidence.declared_usage
+    return None
 
 
 def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:

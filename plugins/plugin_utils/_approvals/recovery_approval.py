@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import create_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
@@ -53,7 +54,7 @@ def _approve(task: ControllerTask) -> dict:
         for key_id, approval in reply.relay["approvals"].items():
             envelope = canonical.decode(approval["envelope"])
             create_approval(task.vault, request_id, key_id, approval["agent_id"], envelope)
-    return add_warnings(reply.raw, known.problems)
+    return add_warnings(reply.raw, [*known.problems, *alarms.list_warnings(task.vault, key_ids)])
 
 
 def _call(task: ControllerTask, relay: dict, known: vault_contents.VaultContents) -> HostReply:

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import carried
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -50,6 +51,7 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: s
         vault.read([paths.request(request_id)])
         event_log.read_head(vault)
         vault_contents.read(vault, request_id, key_ids, for_agent=name)
+        alarms.read(vault, key_ids)
         shown = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
         path = os.path.join(folder, f"{request_id[:8]}-{shown}{carried.REQUEST}")
         files.append(_files.NewFile(path, carried.dump(vault.objects)))

@@ -27,6 +27,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
@@ -154,6 +155,21 @@ def to_seal(decisions: Iterable[Decision]) -> list[Decision]:
     first: dict[str, Decision] = {}
     for decision in decisions:
         if decision.state == "seal" and decision.row["key_id"]:
+            first.setdefault(decision.key_id, decision)
+    return list(first.values())
+
+
+def list_to_register(decisions: Iterable[Decision], known: KeysInVault) -> list[Decision]:
+    """Return the refused keys that the signing register must remember, each once.
+
+    An archived key is left out: it raises an alarm, and forged evidence must not freeze it. A key type that can only
+    sign is refused everywhere without the register.
+    """
+    first: dict[str, Decision] = {}
+    for decision in decisions:
+        if decision.state != "refused" or not decision.row["signing_usage"] or can_only_sign(decision.row["algorithm"]):
+            continue
+        if decision.key_id not in known.registered and not known.records(decision.key_id):
             first.setdefault(decision.key_id, decision)
     return list(first.values())
 

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisio
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -214,6 +215,7 @@ def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
     for key_id in sorted(signing_register.find_proven(vault, key_ids)):
         freeze(vault, key_id, reason, [paths.signing_key(key_id), paths.record(key_id, 1)])
     log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
+    alarms.add(vault, dict.fromkeys(key_ids, reason))
     raise SigningRegisterRefused(
         f"ALARM: the vault holds an archive of {', '.join(key_ids)}, which is registered as a signing key. It is "
         "frozen if the key itself signed that registration. Revoke its certificates and generate a new key: its "

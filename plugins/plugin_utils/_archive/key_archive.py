@@ -11,7 +11,8 @@ Read:
 2. What the vault has about these keys (keys_in_vault.py), and whether its log still has the heads that the host's
    receipts name: a vault that has lost the end of its log, or another vault, gets a warning.
 
-Decide: archive_decisions.py says what happens to each key.
+Decide: archive_decisions.py says what happens to each key. A key that is refused for an explicit signing usage enters
+the signing register, so that no later task archives it with other evidence.
 
 Write (steps 3 to 6 for some keys at a time; a key that only has a new certificate just gets a record and an event):
 
@@ -57,12 +58,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     Decision,
     Terms,
     decide,
+    list_to_register,
     list_unsound,
     to_seal,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
@@ -113,6 +116,7 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
     refused = [decision for decision in decisions[: len(reply.results)] if decision.state == "refused"]
     refused_old = [decision for decision in decisions[len(reply.results) :] if decision.state == "refused"]
     _report(task, [*refused, *(decision for decision in refused_old if decision.is_alarm)], _note(warnings))
+    warnings += _register_signing_keys(task, decisions, known)
     warnings += map(archive_results.describe_refused_predecessor, refused_old)
     if refused:
         if params["on_refusal"] == "fail":
@@ -309,3 +313,30 @@ def _report(task: ControllerTask, refused: list[Decision], note: str) -> None:
         ]
         if keys:
             task.log.write("archive", outcome, keys, note)
+    alarmed = {
+        decision.key_id: f"{task.host}: {archive_results.name_class(decision)}: {decision.row['key']}"
+        for decision in refused
+        if decision.is_alarm
+    }
+    alarms.add(task.vault, alarmed)
+
+
+def _register_signing_keys(task: ControllerTask, decisions: Iterable[Decision], known: KeysInVault) -> list[str]:
+    """Enter the keys that were refused for an explicit signing usage into the signing register; return warnings."""
+    signing = list_to_register(decisions, known)
+    if not signing or task.check_mode:
+        return []
+    items = [task.params["keys"][decision.index] for decision in signing]
+    proofs = task.call("prove", {"key_ids": [decision.key_id for decision in signing]}, keys=items).relay["proofs"]
+    proven = [decision for decision in signing if decision.key_id in proofs]
+    entries = [new_archives.make_signing_entry(task.host, decision, proofs[decision.key_id]) for decision in proven]
+    signing_register.register_and_log(task.vault, task.log, entries)
+    # Write first and look second, as in step 5: another host may have archived the key meanwhile.
+    revisions = records.read_valid(task.vault, [entry.key_id for entry in entries])
+    if archived := sorted(key_id for key_id, valid in revisions.items() if valid):
+        freezes.raise_alarm(task.vault, task.log, archived)
+    return [
+        f"{decision.row['key']}: the vault does not remember that this key signs, because the key could not sign a proof"
+        for decision in signing
+        if decision.key_id not in proofs
+    ]

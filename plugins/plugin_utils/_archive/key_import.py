@@ -74,7 +74,7 @@ def _import_batch(
     def call(step: str, relay: dict, keys: list[dict] = keys) -> HostReply:
         if step == "facts":
             return replace(facts, results=keys)
-        if step == "seal":
+        if step in ("seal", "prove"):
             lines = {key["line"] for key in keys}
             needed = [group for group in groups if lines.intersection(group["lines"])]
             relay = {**relay, "state": state, "groups": needed, "lines": sorted(lines)}

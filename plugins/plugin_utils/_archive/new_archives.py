@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
 
 
 def read_sealed_keys(
@@ -119,6 +120,20 @@ def make_receipt(record: Record, head: Head, row: dict) -> dict:
         **{"log_number": head.number, "log_digest": head.digest},
         "place": "" if row["container"] == "pkcs12" else places.normalize(row["key"]),
     }
+
+
+def make_signing_entry(host: str, refused: Decision, proof: str) -> SigningKey:
+    """Return the entry in the signing register for a refused key; ``proof`` is base64."""
+    return SigningKey(
+        key_id=refused.key_id,
+        usage=refused.row["signing_usage"],
+        algorithm=refused.row["algorithm"],
+        host=host,
+        place=refused.row["key"],
+        created=times.write_time(times.now()),
+        public_key=canonical.decode(refused.row["public_key"]),
+        proof=canonical.decode(proof),
+    )
 
 
 def record_of(

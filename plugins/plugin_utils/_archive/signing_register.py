@@ -2,23 +2,25 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The signing register: every key that was made to sign. What stands in it is never archived.
+"""The signing register: every key that was generated to sign, or refused because it signs.
 
-Registering is write first; the archive looks second (and once more after its record), so that whichever comes later
-sees the other. Entries are never removed, and any object under a key's name counts, readable or not: nobody can hide a
-signing key by spoiling its entry. A writer registers only what the key itself has proven, and only a proven entry
-freezes anything: nobody can strand somebody else's key.
+A registered key is never archived. Registering writes first; the archive looks second (and once more after its record),
+so that whichever comes later sees the other. Entries are never removed, and any object under a key's name counts,
+readable or not: nobody can hide a signing key by spoiling its entry. A writer registers only what the key itself has
+proven, and only a proven entry freezes anything: nobody can strand somebody else's key.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 VERSION = "keyops-signing-key/1"
@@ -49,6 +51,17 @@ def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
     """
     objects = {paths.signing_key(entry.key_id): _dump(entry) for entry in entries}
     return frozenset(path.split("/")[1] for path in vault.create(objects))
+
+
+def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) -> None:
+    """Register keys, and write one event for those that were new."""
+    if not entries:
+        return
+    event_log.require_open(vault)
+    created = register(vault, entries)
+    usages = sorted((entry.key_id, entry.usage) for entry in entries if entry.key_id in created)
+    if usages:
+        log.write("register", "success", usages, new_keys=True)
 
 
 def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:

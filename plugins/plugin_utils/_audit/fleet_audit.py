@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import status_data
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
@@ -167,6 +168,7 @@ def respond(
         return response.rows, None
     for key_id, evidence in response.freezes.items():
         freezes.freeze(task.vault, key_id, signing_response.REASON, evidence)
+    alarms.add(task.vault, dict(response.alarms))
     detail = "archived keys that sign, found by the fleet audit"
     return response.rows, task.log.write(ACTION, "alarm", response.alarms, detail) if response.alarms else None
 

@@ -45,7 +45,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
     SIGNING_USAGES,
     SigningKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
@@ -173,11 +172,7 @@ def _register(task: ControllerTask, reply: HostReply) -> None:
     proofs = _gather_proofs(task, reply, sorted(new))
     now = times.write_time(times.now())
     entries = [_make_entry(task.host, *signing[key_id], now, proof) for key_id, proof in proofs.items()]
-    if entries:
-        event_log.require_open(task.vault)
-    if created := signing_register.register(task.vault, entries):
-        usages = [(key_id, signing[key_id][1]) for key_id in sorted(created)]
-        task.log.write("register", "success", usages, new_keys=True)
+    signing_register.register_and_log(task.vault, task.log, entries)
     # An object that is no record is a squatter's, and shows nothing.
     conflicts = [
         key_id

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -69,6 +70,8 @@ def read(source: Vault, to: Addressee, step: Step, scope: Scope) -> dict[str, by
             stored_shares.read(vault, [paths.share(to.agent_id, digest) for digest in own])
         if step.name in ("approve", "unfreeze"):
             freezes.find_frozen(vault, valid)
+        if step.name in ("approve", "unfreeze", "decide"):
+            alarms.read(vault, valid)
         if step.name == "decide":
             decisions.find_held(vault, valid)
             vault.read(map(paths.destroyed, destroyed_archives.find(source, valid)))

@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, owners_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Keys without a sound record that are named when an owner's history is asked for.
@@ -88,6 +88,7 @@ def run(task: ControllerTask) -> dict:
         layer_key, without_layer = layered_approvals.make_key(task.vault, known.revisions)
         reply = task.call("request", {"host": task.host, "post_quantum_key": layer_key}, keys=items)
     warnings += known_heads.list_warnings(task.vault)
+    warnings += alarms.list_warnings(task.vault, key_ids)
     problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, "warnings": [*(reply.raw.get("warnings") or []), *without_layer, *warnings, *problems]}
     if task.check_mode or not reply.relay:

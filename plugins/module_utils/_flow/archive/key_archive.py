@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Archive keys: the host's half, in three steps that the action asks for.
+"""Archive keys: the host's half, in the steps that the action asks for.
 
 - ``facts``: the keys, all the evidence about them, and what is refused; no key is changed or fully loaded. The
   receipt of a key that has moved gets its new location.
 - ``seal``: the keys that the vault does not have: judged again, checked fully, sealed to the groups; the possession
   challenge is answered. What leaves the host is ciphertext and public facts.
+- ``prove``: refused keys that sign prove that this host has them, for the signing register (refused_signing_keys.py).
 - ``receipt``: the vault has the record: keep the receipt.
 """
 
@@ -29,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
 
@@ -42,6 +43,11 @@ def run(task: HostTask) -> FlowResult:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import key_sealing
 
         return key_sealing.run(task)
+    if task.step == "prove":
+        # Not at the top: few tasks have a key that signs.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import refused_signing_keys
+
+        return refused_signing_keys.run(task)
     if task.step == "receipt":
         _receipts.write_receipts(
             _receipts.choose_state_dir(task.params["state_dir"]),
@@ -116,6 +122,7 @@ def make_row(key: Examined) -> dict:
         "receipt": key.receipt.sealed_key if key.receipt else None,
         "stays_inside": str(key.stays_inside) if key.stays_inside else None,
         "lost": key.lost,
+        "signing_usage": signing_evidence.find_explicit_usage(key.evidence) if key.evidence and key.refusal else None,
         **_describe_mark(key),
     }
 

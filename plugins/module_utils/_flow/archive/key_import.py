@@ -5,7 +5,7 @@
 """Import a directory of PKCS#12 files: the host's half. It only reads them, and no password leaves the host.
 
 - ``plan``: all files are divided into groups (import_plan.py).
-- ``facts``, ``seal``, ``receipt``: the steps of key_archive.py, for the groups that the controller relays.
+- ``facts``, ``seal``, ``prove``, ``receipt``: the steps of key_archive.py, for the groups that the controller relays.
 
 Each process decrypts, evaluates and seals its own groups, so no private key passes between processes.
 """
@@ -13,6 +13,7 @@ Each process decrypts, evaluates and seals its own groups, so no private key pas
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
@@ -23,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive imp
     imported_keys,
     key_archive,
     key_sealing,
+    refused_signing_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive.import_files import Archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -36,11 +38,11 @@ _AT_ONCE = 16
 
 
 def run(task: HostTask) -> FlowResult:
-    """Relay of ``facts`` and ``seal``, in addition to key_archive's: ``{"state": digest, "groups": [group]}``.
+    """Relay of ``facts``, ``seal`` and ``prove``, in addition to key_archive's: ``{"state": digest, "groups": [group]}``.
 
-    For ``seal``, ``"lines"`` are those of the files from which keys are taken: another copy may be damaged.
+    For the last two, ``"lines"`` are those of the files from which keys are taken: another copy may be damaged.
     """
-    if task.step not in ("plan", "facts", "seal"):
+    if task.step not in ("plan", "facts", "seal", "prove"):
         return key_archive.run(task)
     archive = import_files.read_archive(task.params["path"], task.params["list"])
     if task.step == "plan":
@@ -49,7 +51,11 @@ def run(task: HostTask) -> FlowResult:
         return FlowResult(False, [], relay=relay, warnings=[*archive.warnings, *warnings])
     if archive.state != task.relay["state"]:
         raise StateError("the list or a listed file was changed during the import: run again")
-    return _gather_facts(task, archive) if task.step == "facts" else _seal(task, archive)
+    if task.step == "facts":
+        return _gather_facts(task, archive)
+    if task.step == "prove":
+        return _prove(task, archive)
+    return _seal(task, archive)
 
 
 def _gather_facts(task: HostTask, archive: Archive) -> FlowResult:
@@ -94,6 +100,25 @@ def _seal(task: HostTask, archive: Archive) -> FlowResult:
 
     parts = _work(seal, task.relay["groups"])
     return FlowResult(False, [], relay={"sealed": {key_id: item for part in parts for key_id, item in part.items()}})
+
+
+def _prove(task: HostTask, archive: Archive) -> FlowResult:
+    key_ids = frozenset(task.relay["key_ids"])
+    lines = frozenset(task.relay["lines"])
+
+    def prove(groups: list[dict]) -> dict[str, str]:
+        proofs: dict[str, str] = {}
+        for group in groups:
+            for line in lines.intersection(group["lines"]):
+                for key in import_files.read_file(archive, line).keys:
+                    if key.facts.key_id in key_ids:
+                        refused_signing_keys.add_proof(proofs, key.facts.key_id, partial(key_file.check_fully, key))
+        return proofs
+
+    proofs = {}
+    for part in _work(prove, task.relay["groups"]):
+        proofs.update(part)
+    return FlowResult(False, [], relay={"proofs": proofs})
 
 
 def _work(work: Callable[[list[dict]], object], groups: list[dict]) -> Iterator:

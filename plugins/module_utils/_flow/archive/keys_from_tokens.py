@@ -14,9 +14,10 @@ No step has K or the private key as a value of this process. The possession chal
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
@@ -89,6 +90,13 @@ class TokenKeys:
                 f"{item['key']}: there is no such private key on the token; generate it with private_key first"
             )
         return key.facts
+
+    def load_for_signing(self, item: Mapping[str, Any]) -> object:
+        """Return the item's key as a private key object; None if it is gone, or the token does not let it sign."""
+        key = self._keys[item["key"]]
+        if key.token is None or key.private is None or not key.private.attributes.get("sign"):
+            return None
+        return card.make_usable(key.private, key.token.pin)
 
     def require_wrappable(self, item: dict) -> None:
         """Raise NotWrappable for a key that its token keeps inside: tried out by wrapping it, to no one."""

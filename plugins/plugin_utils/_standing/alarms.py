@@ -1,0 +1,66 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Notes that evidence of signing was found for an archived key. Any object under a key's name is an alarm.
+
+The evidence may be forged, so an alarm blocks nothing. It is shown to everyone who asks for the key or approves its
+recovery. The event log has every alarm too, but finding one there means reading the whole log.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_FORMAT = "keyops-alarm/1"
+#: The actions whose alarms are about signing. That of a compromise is about theft.
+_ACTIONS = ("archive", "freeze", "audit")
+_LONGEST_REASON = 300
+
+
+def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
+    """Note an alarm for each key ID that has none yet, and return whether any was new."""
+    objects = {
+        paths.alarm(key_id): notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
+        for key_id, reason in reasons.items()
+    }
+    existing = vault.exists(objects)
+    new = {path: content for path, content in objects.items() if path not in existing}
+    return bool(new) and bool(vault.create(new))
+
+
+def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+    """Return the reason of the first alarm of each of these keys that has one."""
+    names = {paths.alarm(key_id): key_id for key_id in key_ids}
+    reasons = {}
+    for path, content in vault.read(names).items():
+        note = notes.load(content, _FORMAT, ("key_id", "reason"))
+        reasons[names[path]] = show(note["reason"]) if note else "the note of its alarm is damaged"
+    return reasons
+
+
+def find_in_events(events: Iterable[Event]) -> dict[str, str]:
+    """Return the first alarm of each key in these events. Release 1.0.0 wrote no notes."""
+    reasons: dict[str, str] = {}
+    for event in events:
+        if event.outcome != "alarm" or event.action not in _ACTIONS:
+            continue
+        for key_id, detail in event.keys:
+            if key_id:
+                reasons.setdefault(key_id, show(f"{event.host}: {detail}"))
+    return reasons
+
+
+def list_warnings(vault: Vault, key_ids: Iterable[str]) -> list[str]:
+    """Return a warning for each of these keys that has an alarm."""
+    return [
+        f"ALARM: there is evidence that the archived key {key_id[:16]}... signs ({reason}). Anyone who recovers it "
+        "could forge its owner's signatures"
+        for key_id, reason in sorted(read(vault, key_ids).items())
+    ]
