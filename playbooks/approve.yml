@@ -69,10 +69,10 @@
           {% for row in __keyops_looked_at.results %}
             {{ row.key_id }} ({{ row.usages | join(', ') if row.groups else 'NOT among those you can release' }})
           {% for from in row.places %}
-              archived from {{ from.host }}:{{ from.place | truncate(300) }}
+              archived from {{ from.host }}:{{ from.place }}
           {% endfor %}
           {% if row.target %}
-              goes to {{ row.target | truncate(300) }}
+              goes to {{ row.target }}
           {% endif %}
           {% endfor %}
             of owner:  {{ __keyops_looked_at.key_owner }}
@@ -114,7 +114,7 @@
     - name: Fail if one of this agent's shares was not released
       ansible.builtin.fail:
         msg: >-
-          {{ __keyops_approval.unreleased[:10] | join('; ') }}. The approvals of the other keys are valid. Correct this and run
+          {{ __keyops_approval.unreleased | join('; ') }}. The approvals of the other keys are valid. Correct this and run
           again, or tell the requester to ask another agent.
       when: __keyops_approval.unreleased | length > 0
 

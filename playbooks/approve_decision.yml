@@ -46,19 +46,24 @@
 
     - name: Ask whether to approve
       ansible.builtin.pause:
+        # The keys come first, so that a long list does not push the summary off the screen.
         prompt: |
+          The decision covers these keys:
+          {% for row in __keyops_looked_at.covered_keys %}
+            {{ row.key_id }} {{ row.host }}:{{ row.key }} of {{ row.key_owner }}
+          {% endfor %}
           {{ {'destroy': 'PERMANENTLY DESTROY', 'lift_hold': 'RELEASE all holds on', 'retire': 'DESTROY replaced shares of',
               'protect': 'DESTROY shares without a post-quantum layer in'}[
              __keyops_looked_at.purpose] }} the archive of
           {{ __keyops_looked_at.key_count }} key(s):
-          {% for owner in __keyops_looked_at.key_owners[:50] %}
-            {{ owner.key_count }} of {{ owner.key_owner | truncate(200) }}
+          {% for owner in __keyops_looked_at.key_owners %}
+            {{ owner.key_count }} of {{ owner.key_owner }}
           {% endfor %}
-          {% for agent in __keyops_looked_at.former_agents[:50] %}
-            {{ agent.key_count }} with old shares of {{ agent.name | truncate(200) }}, who has been replaced
+          {% for agent in __keyops_looked_at.former_agents %}
+            {{ agent.key_count }} with old shares of {{ agent.name }}, who has been replaced
           {% endfor %}
           because:   {{ __keyops_looked_at.reason }}
-          {% for hold in __keyops_looked_at.holds[:50] %}
+          {% for hold in __keyops_looked_at.holds %}
           held:      {{ hold.key_count }} key(s), {{ hold.reason }}
           {% endfor %}
           asked by:  {{ __keyops_looked_at.requester.subject | truncate(300) }}
@@ -82,7 +87,7 @@
       ansible.builtin.debug:
         msg: >-
           {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ __keyops_looked_at.purpose }}, for {{ __keyops_looked_at.key_count }} key(s) of
-          {{ __keyops_looked_at.key_owners | map(attribute='key_owner') | join(', ') | truncate(300) }}.
+          {{ __keyops_looked_at.key_owners | map(attribute='key_owner') | join(', ') }}.
           If this vault is a copy, give it to the next agent, or back to the administrator for the playbook merge.
 
     - name: Warn of mistakes in the inventory

@@ -53,7 +53,7 @@
       ansible.builtin.pause:
         prompt: |
           {% set row = __keyops_looked_at.results[0] %}
-          Key {{ row.key_id }} ({{ row.usages | join(', ') }}) of {{ row.key_owners | join(', ') | truncate(300) }} is frozen:
+          Key {{ row.key_id }} ({{ row.usages | join(', ') }}) of {{ row.key_owners | join(', ') }} is frozen:
           {% for freeze in row.freezes %}
             {{ freeze.created }} {{ freeze.reason | truncate(300) }}
           {% for evidence in freeze.evidence %}

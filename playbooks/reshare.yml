@@ -74,7 +74,7 @@
           {{ group.name }} has {{ group.threshold }} of {{ group.agents | length }} agents now: {{ group.agents | join(', ') }}.
           {% endfor %}
           It would have {{ keyops_new_threshold }} of {{ __keyops_new_names | length }}: {{ __keyops_new_names | join(', ') }}.
-          {{ __keyops_looked_at.results | length }} share(s), of keys of {{ __keyops_owners | length }} owner(s): {{ __keyops_owners[:20] | join(', ') }}.
+          {{ __keyops_looked_at.results | length }} share(s), of keys of {{ __keyops_owners | length }} owner(s): {{ __keyops_owners | join(', ') }}.
           Once a quorum has done this, the machine of {{ keyops_recipient }} CAN DECRYPT EVERY ONE OF THESE KEYS during its step, and so can
           that of {{ keyops_prover }} while it verifies the new shares.
           Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.

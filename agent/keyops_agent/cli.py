@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import re
 import resource
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -39,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from keyops_agent import answering, dialogue, directory, passphrases
+from keyops_agent import answering, dialogue, directory, listings, passphrases
 from keyops_agent.dialogue import say
 from keyops_agent.directory import KINDS, AgentDirectory
 from keyops_agent.questions import read_question
@@ -48,6 +49,9 @@ _PATH = click.Path(resolve_path=True, path_type=Path)
 _ALGORITHMS = {"encryption": "rsa-3072", "signing": "ec-p256", "wrapping": "rsa-3072"}
 _directory_option = click.option(
     "--dir", "chosen", type=_PATH, envvar="KEYOPS_AGENT_DIR", help="Your agent directory. [default: ~/keyops/NAME]"
+)
+_vault_option = click.option(
+    "--vault", "login", type=_PATH, help="File with your keyops_vault. [default: vault.yml in your directory]"
 )
 _days_option = click.option(
     "--days", type=click.IntRange(1, 36500), default=1095, show_default=True, help="Validity period."
@@ -89,9 +93,7 @@ def _choose_directory(chosen: Path | None) -> AgentDirectory:
 @click.option("--decline", metavar="REASON", help="Decline, with a reason for the officer.")
 @click.option("--allow-file", is_flag=True, help="Allow a key from a hardware token to be recovered into a file.")
 @click.option("--output", type=_PATH, help="Directory for the reply. [default: that of the letter]")
-@click.option(
-    "--vault", "login", type=_PATH, help="File with your keyops_vault. [default: vault.yml in your directory]"
-)
+@_vault_option
 def answer(
     letter: tuple[str, ...], chosen: Path | None, output: Path | None, login: Path | None, **wishes: Any
 ) -> None:
@@ -101,10 +103,10 @@ def answer(
     """
     if wishes["decline"] is not None:
         check_reason(wishes["decline"].strip())
-    if not letter or (re.fullmatch("[0-9a-f]{12}", letter[0]) and not os.path.exists(letter[0])):
+    if not letter or _is_letter_id(letter[0]):
         own = _choose_directory(chosen)
         with answering.open_server(login or own.path / "vault.yml") as vault:
-            failure = _answer_on_server(own, vault, "".join(letter), wishes)
+            failure = _answer_on_server(own, vault, "".join(letter), login, wishes)
     else:
         files = [os.path.realpath(path) for path in letter]
         failure = _answer_file(_list_directories(chosen), files, output or Path(files[0]).parent, wishes)
@@ -112,49 +114,115 @@ def answer(
         raise click.ClickException(show(f"the step is incomplete, and your reply says so: {failure}"))
 
 
+@main.command("show")
+@click.argument("letter", nargs=-1, required=True)
+@_directory_option
+@_vault_option
+def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None) -> None:
+    """List everything that a letter covers. Nothing is signed, and no passphrase is needed.
+
+    LETTER is its file, the files of all its parts, or its ID on the vault server.
+    """
+    if _is_letter_id(letter[0]):
+        own = _choose_directory(chosen)
+        with answering.open_server(login or own.path / "vault.yml") as vault:
+            _print_letter(vault, _find_letter(own, vault, "".join(letter)))
+    else:
+        parsed, carried = answering.read_letter([os.path.realpath(path) for path in letter], {})
+        _find_addressee(_list_directories(chosen), parsed)
+        _print_letter(carried, parsed)
+
+
+def _print_letter(vault: Vault, letter: Letter) -> None:
+    _say_heading(letter)
+    dialogue.say_in_full(listings.expand(read_question(vault, letter).lines))
+
+
+def _say_heading(letter: Letter) -> None:
+    say(f"Letter of {letter.created[:10]} for {letter.to.name}.")
+
+
+def _say_summary(own: AgentDirectory, lines: Sequence[listings.Line], source: Sequence[str]) -> None:
+    """Print a question and, if anything is cut, the command that lists it all. ``source`` selects the letter."""
+    summary = listings.summarize(lines)
+    say(*summary.lines)
+    if summary.is_cut:
+        command = dialogue.format_command(["keyops-agent", "show", *source, "--dir", str(own.path)])
+        dialogue.say_in_full([f"Not everything is shown. To list it all without signing, run: {command}"])
+
+
+def _is_letter_id(argument: str) -> bool:
+    return re.fullmatch("[0-9a-f]{12}", argument) is not None and not os.path.exists(argument)
+
+
+def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentDirectory:
+    """Return the directory with the keys that the letter is addressed to."""
+    for own in directories:
+        if own.ids == (letter.to.agent_id, letter.to.signer_id):
+            return own
+    here = ", ".join(f"{each.name} in {each.path}" for each in directories)
+    raise AgentUnknown(
+        f"this letter is misaddressed: it is for {letter.to.name}, whose keys differ from those of {here}"
+    )
+
+
+def _list_waiting(own: AgentDirectory, vault: Vault) -> list[mailbox.SentLetter]:
+    """Return the unanswered letters for this agent on a vault server."""
+    ids = own.ids
+    return [sent for sent in mailbox.read_open(vault) if (sent.letter.to.agent_id, sent.letter.to.signer_id) == ids]
+
+
+def _find_letter(own: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
+    """Return the waiting letter whose ID begins with these 12 digits."""
+    for sent in _list_waiting(own, vault):
+        if sent.letter_id[:12] == letter_id:
+            return sent.letter
+    raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
+
+
 def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, wishes: dict) -> str:
     signed: dict[str, bytes] = {}
     letter, vault = answering.read_letter(files, signed)
-    own = next((each for each in directories if each.ids == (letter.to.agent_id, letter.to.signer_id)), None)
-    if own is None:
-        here = ", ".join(f"{each.name} in {each.path}" for each in directories)
-        raise AgentUnknown(
-            f"this letter is misaddressed: it is for {letter.to.name}, whose keys differ from those of {here}"
-        )
+    own = _find_addressee(directories, letter)
     path = str(output / f"{letter.make_file_name()}.reply")
     if not os.access(output, os.W_OK) or not output.is_dir():
         raise FileError(f"the reply cannot be written to {output}; name a directory with --output")
     if next(output.glob(f"{letter.make_file_name()}.reply*.txt"), None):
         say("You have answered this letter before. A new reply replaces that file.")
-    envelope, failure = _converse(own, vault, letter, signed, **wishes)
+    envelope, failure = _converse(own, vault, letter, files, signed, **wishes)
     greeting = f"Reply of {own.name}. Save this text in the inbox, and run the playbook agents."
     written = armour.write(armour.REPLY, armour.Message(envelope, signed), path, greeting)
     say(*(f"Send to the officer: {name}" for name in written), "Delete the letter and the reply once it has arrived.")
     return failure
 
 
-def _answer_on_server(own: AgentDirectory, vault: Vault, wanted: str, wishes: dict) -> str:
-    waiting = [
-        sent for sent in mailbox.read_open(vault) if (sent.letter.to.agent_id, sent.letter.to.signer_id) == own.ids
-    ]
+def _answer_on_server(own: AgentDirectory, vault: Vault, wanted: str, login: Path | None, wishes: dict) -> str:
     if not wanted and wishes["decline"] is None:
+        waiting = _list_waiting(own, vault)
         say(*(f"{sent.letter_id[:12]}  {mailbox.write_line(sent.describe())}" for sent in waiting))
         say("Answer one with: keyops-agent answer ID" if waiting else "No letter is waiting for you.")
         return ""
-    letter = next((sent.letter for sent in waiting if sent.letter_id[:12] == wanted), None)
-    if letter is None:
-        raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
-    envelope, failure = _converse(own, vault, letter, {}, **wishes)
+    letter = _find_letter(own, vault, wanted)
+    source = [wanted]
+    if login:
+        source += ["--vault", str(login)]
+    envelope, failure = _converse(own, vault, letter, source, {}, **wishes)
     mailbox.add_answer(vault, letter, envelope)
     say("Your reply is on the vault server. Tell the officer.")
     return failure
 
 
 def _converse(
-    own: AgentDirectory, vault: Vault, letter: Letter, signed: dict, decline: str | None, allow_file: bool
+    own: AgentDirectory,
+    vault: Vault,
+    letter: Letter,
+    source: Sequence[str],
+    signed: dict[str, bytes],
+    decline: str | None,
+    allow_file: bool,
 ) -> tuple[bytes, str]:
-    """The signed answer, and what was left undone."""
-    say(f"Letter of {letter.created[:10]} for {letter.to.name}.")
+    """Return the signed answer, and what was left undone. ``source`` has the arguments that select the letter."""
+    _say_heading(letter)
     with KeyRing() as ring:
         if decline:
             say(f"You decline to {STEPS[letter.step.name].replace('their', 'your')}.")
@@ -162,7 +230,7 @@ def _converse(
             dialogue.unlock(own, ring)
             return answering.sign_answer(own, ring.keys["signing_key"], letter, DECLINED, decline, {}), ""
         question = read_question(vault, letter)
-        say(*question.lines)
+        _say_summary(own, question.lines, source)
         if question.codes:
             say("To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON")
         for caller, digest in question.codes:
@@ -175,7 +243,7 @@ def _converse(
             if not signed:  # otherwise a failed proof must reach the officer
                 raise
             result = error.result
-        say(*(f"Warning: {text}" for text in result.get("warnings", ())[:3]))
+        say(*(f"Warning: {text}" for text in result.get("warnings", ())))
         failure = answering.explain_failure(result)
         outcome = FAILED if failure else DONE
         return answering.sign_answer(own, ring.keys["signing_key"], letter, outcome, failure, signed), failure

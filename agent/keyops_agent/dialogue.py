@@ -7,8 +7,10 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import shlex
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
 import click
@@ -37,6 +39,25 @@ def say(*lines: str) -> None:
     """Print, with nothing in it that a terminal acts on."""
     for line in lines:
         click.echo(show(line[:_LONGEST_LINE]))
+
+
+def say_in_full(lines: Iterable[str]) -> None:
+    """Print like ``say``, but do not cut long lines."""
+    for line in lines:
+        click.echo(show(line))
+
+
+def format_command(words: Iterable[str]) -> str:
+    """Return a command line that can be pasted into a shell."""
+    return " ".join(map(_quote, words))
+
+
+def _quote(word: str) -> str:
+    if show(word) == word:
+        return shlex.quote(word)
+    # Printing would replace a control character with text that names another file. bash and zsh read this form.
+    escaped = "".join(f"\\x{byte:02x}" for byte in os.fsencode(word))
+    return f"$'{escaped}'"
 
 
 def ask(question: str, is_secret: bool = False) -> str:

@@ -6,6 +6,8 @@
 
 Whoever can change a letter can forge its records. So every person who is to get shares is confirmed by a code that
 this person tells the agent, and every request by one from its requester. No code is ever displayed here.
+
+Nothing is cut here: every list is a complete Listing, and ``listings`` decides how much of it is shown.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ag
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed import change_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.share_handover import read_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze, spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import SHARE_PURPOSES
@@ -33,8 +35,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from keyops_agent.listings import Line, Listing
 
-_SHOWN = 4
 _DECISIONS = {
     "destroy": "DESTROY the archive of {keys}. Nobody can recover them afterwards",
     "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
@@ -51,7 +53,7 @@ class Question:
 
     module: str
     options: dict
-    lines: list[str]
+    lines: Sequence[Line]
     codes: Sequence[tuple[str, str]] = ()
 
 
@@ -60,9 +62,9 @@ def read_question(vault: Vault, letter: Letter) -> Question:
     return _READERS[letter.step.name](vault, letter.step, letter.to.agent_id)
 
 
-def _list(texts: Iterable[str]) -> str:
-    distinct = sorted(set(texts))
-    return ", ".join(distinct[:_SHOWN]) + (f" and {len(distinct) - _SHOWN} more" if distinct[_SHOWN:] else "")
+def _name_key(revision: Record) -> str:
+    """Return a key's location and the start of its ID, which distinguishes keys that have had the same location."""
+    return f"{revision.host}:{revision.place} ({revision.key_id[:16]})"
 
 
 def _name_requester(certificate: bytes) -> str:
@@ -73,14 +75,16 @@ def _name_requester(certificate: bytes) -> str:
 def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
     request = stored_requests.read_verified(vault, step.subject_id)
     request_statement.require_open(request, times.now())
-    valid = list(chain.from_iterable(records.read_valid(vault, request.key_ids).values()))
+    revisions = records.read_valid(vault, request.key_ids)
+    valid = list(chain.from_iterable(revisions.values()))
     requester = _name_requester(request.requester_certificate)
-    lines = [
+    lines: list[Line] = [
         f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
         f"Reason: {request.reason}",
         f"Ask the officer, who sent you this letter, which person made this request on {request.host}.",
-        f"Archived from: {_list(f'{item.host}:{item.place}' for item in valid)}",
-        *([f"Going to: {_list(filter(None, request.places))}"] if any(request.places) else []),
+        Listing("Archived from:", [_name_key(item) for item in valid]),
+        Listing("Keys without a valid record:", [key_id for key_id in request.key_ids if not revisions.get(key_id)]),
+        Listing("Going to:", [place for place in request.places if place]),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
     ]
     if any(item.wrapping and not request.into_token(item.key_id) for item in valid):
@@ -95,30 +99,32 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
     keys: list[str] = []
     for page in decisions.read_targets(vault, decision):
         present = about.add(vault, page, decision.purpose)
-        keys += [f"{own[-1].host}:{own[-1].place} ({key_id[:16]})" for key_id, own in present.items()]
+        keys += [_name_key(revisions[-1]) for revisions in present.values()]
     shown = about.show()
     caller = "the officer" if decision.purpose in SHARE_PURPOSES else "the requester"
     requester = _name_requester(decision.requester_certificate) if caller == "the requester" else "The officer"
-    lines = [
+    lines: list[Line] = [
         f"{requester} asks to {_DECISIONS[decision.purpose].format(keys=count_keys(shown['key_count']))}.",
         f"Reason: {decision.reason}",
-        f"Key owners: {_list(row['key_owner'] for row in shown['key_owners'])}",
-        f"Keys: {_list(keys)}",
-        *([f"Holds: {_list(row['reason'] for row in shown['holds'])}"] if shown["holds"] else []),
-        *([f"Old shares of: {_list(row['name'] for row in shown['former_agents'])}"] if shown["former_agents"] else []),
+        Listing("Key owners:", [row["key_owner"] for row in shown["key_owners"]]),
+        Listing("Keys:", keys),
+        Listing("Holds:", [row["reason"] for row in shown["holds"]]),
+        Listing("Old shares of:", [row["name"] for row in shown["former_agents"]]),
         "It takes effect once a quorum has approved.",
-        *(["Old backups are not affected."] if decision.purpose != "lift_hold" else []),
     ]
+    if decision.purpose != "lift_hold":
+        lines.append("Old backups are not affected.")
     return Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
 
 
 def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
     contents = freezes.read_contents(vault, [step.key_id])[step.key_id]
-    reasons = (freeze.parse(step.key_id, number, content).reason for number, content in enumerate(contents, 1))
+    reasons = [freeze.parse(step.key_id, number, content).reason for number, content in enumerate(contents, 1)]
     valid = records.read_valid(vault, [step.key_id])[step.key_id]
-    lines = [
-        f"The officer asks to unfreeze {_list(f'{item.host}:{item.place} of {item.key_owner}' for item in valid)}.",
-        f"It was frozen because: {_list(reasons)}",
+    locations = [f"{item.host}:{item.place} of {item.key_owner}" for item in valid]
+    lines: list[Line] = [
+        Listing("The officer asks to unfreeze", locations or [f"key {step.key_id}"], "."),
+        Listing("It was frozen because:", reasons),
         f"You would sign this reason: {step.reason}",
         "Once a quorum has agreed, it can be recovered again. Agree only if it has never been used to sign.",
     ]
@@ -139,18 +145,22 @@ class _Concerned:
 
     def __init__(self, vault: Vault, agent_id: str, name: str = "") -> None:
         self._agents: dict[str, RecordedAgent] = {}
-        owners: dict[str, str] = {}
+        latest: dict[str, Record] = {}
         groups = set()
         for valid, present in current_revisions.walk_present(vault):
             for place, group in handovers.list_groups(present):
                 agents = {agent.agent_id: agent for agent in group.agents}
                 if group.name == name or agent_id in agents:
                     self._agents.update(agents)
-                    owners[place[0]] = valid[place[0]][-1].key_owner
+                    latest[place[0]] = valid[place[0]][-1]
                     groups.add(
                         f"{group.name} ({group.threshold} of {', '.join(sorted(one.name for one in group.agents))})"
                     )
-        self.lines = [f"Today: {_list(groups)}", f"It concerns {count_keys(len(owners))} of {_list(owners.values())}."]
+        self.lines: list[Line] = [
+            Listing("Today:", groups),
+            Listing(f"It concerns {count_keys(len(latest))} of", [item.key_owner for item in latest.values()], "."),
+            Listing("Keys:", [_name_key(item) for item in latest.values()]),
+        ]
 
     def find(self, agent_id: str) -> RecordedAgent:
         if agent_id not in self._agents:
@@ -176,6 +186,7 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
     old_id = own_id if step.name == "hand_over" else step.subject_id
     new, concerned = read_successor(option), _Concerned(vault, old_id)
     old = concerned.find(old_id)
+    lines: list[Line]
     if step.name == "take_over":
         lines = [f"The officer asks you to take over the shares of {old.name}.", *concerned.lines]
         lines.append("This machine verifies each share. You are then an agent of these keys.")
@@ -202,7 +213,8 @@ def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
     recipient, codes = concerned.find(step.recipient_id), [("the officer", new.agent_id)]
     what = "help change" if step.name == "reshare" else "take your shares in the changed group"
     names = ", ".join(agent.name for agent in new.agents)
-    lines = [f"The officer asks you to {what} {new.name}. New: {new.threshold} of {names}.", *concerned.lines]
+    lines: list[Line] = [f"The officer asks you to {what} {new.name}. New: {new.threshold} of {names}."]
+    lines += concerned.lines
     lines += ["WARNING: each of these agents could then recover every key ALONE."] if new.threshold == 1 else []
     lines += [
         _warn(agent, own_id) for agent in (recipient, new.prover) if step.name == "reshare" or agent is new.prover

@@ -73,6 +73,12 @@ key_count:
   description: Number of keys that the decision covers.
   returned: success
   type: int
+covered_keys:
+  description: C(key_id), C(key_owner), C(host) and C(key) (its location on that host) of each key of the decision.
+  returned: success
+  type: list
+  elements: dict
+  version_added: 1.1.0
 key_owners:
   description: C(key_owner) and C(key_count) of each owner.
   returned: success

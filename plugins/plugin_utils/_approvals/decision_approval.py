@@ -101,8 +101,10 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
     about = About(task.params["agent"])
+    covered_keys: list[dict[str, str]] = []
     for page in decisions.read_targets(task.vault, decision):
         present = about.add(task.vault, page, decision.purpose)
+        covered_keys += [_describe_key(target, present[target.key_id][-1]) for target in page]
         if decision.purpose in SHARE_PURPOSES:
             _check_layers(task, present, {digest for target in page for digest in target.sealed_keys}, decision.purpose)
     require_agent(task.params["agent"], about.names)
@@ -118,7 +120,18 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
     return {
         **{"changed": reply.changed, "decision_id": decision_id, "purpose": decision.purpose},
         **{"reason": decision.reason, **about.show()},
+        "covered_keys": covered_keys,
         "requester": describe_requester(decision.requester_certificate),
+    }
+
+
+def _describe_key(target: Target, revision: Record) -> dict[str, str]:
+    """Return an item of ``covered_keys``."""
+    return {
+        "key_id": target.key_id,
+        "key_owner": show(target.key_owner),
+        "host": show(revision.host),
+        "key": show(revision.place),
     }
 
 

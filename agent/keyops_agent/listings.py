@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The text of a question, in two forms: a summary that cuts long lists, and a complete form that cuts nothing.
+
+To add to a question, append a string or a Listing to its lines. A summary reports whether it has omitted anything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+
+_SHOWN_ENTRIES = 4
+_LONGEST_LINE = 1000
+
+
+@dataclass(frozen=True)
+class Listing:
+    """A line that contains a list.
+
+    Attributes:
+        lead: The text before the entries, such as ``Holds:`` or ``It concerns 6 keys of``.
+        entries: In any order; equal entries are shown once. Without entries, the line is omitted.
+        end: The punctuation after the entries in a summary.
+    """
+
+    lead: str
+    entries: Collection[str]
+    end: str = ""
+
+
+Line = str | Listing
+
+
+@dataclass(frozen=True)
+class Summary:
+    """The lines to show before an agent answers; ``is_cut`` is true if the complete form has more."""
+
+    lines: list[str]
+    is_cut: bool
+
+
+def summarize(lines: Iterable[Line]) -> Summary:
+    """Return one line of limited length for each string and each list."""
+    texts: list[str] = []
+    is_cut = False
+    for line in lines:
+        if isinstance(line, str):
+            texts.append(line)
+        elif line.entries:
+            entries = _sort_entries(line)
+            omitted = len(entries[_SHOWN_ENTRIES:])
+            rest = f" and {omitted} more" if omitted else ""
+            texts.append(f"{line.lead} {', '.join(entries[:_SHOWN_ENTRIES])}{rest}{line.end}")
+            is_cut |= omitted > 0
+    is_cut |= any(len(text) > _LONGEST_LINE for text in texts)
+    return Summary([_shorten(text) for text in texts], is_cut)
+
+
+def expand(lines: Iterable[Line]) -> Iterator[str]:
+    """Yield the complete text, with one line for each entry of a list."""
+    for line in lines:
+        if isinstance(line, str):
+            yield line
+        elif line.entries:
+            yield f"{line.lead.removesuffix(':')}:"
+            for entry in _sort_entries(line):
+                yield f"  {entry}"
+
+
+def _sort_entries(listing: Listing) -> list[str]:
+    return sorted(set(listing.entries))
+
+
+def _shorten(text: str) -> str:
+    if len(text) <= _LONGEST_LINE:
+        return text
+    return f"{text[: _LONGEST_LINE - 3]}..."
