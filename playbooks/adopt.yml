@@ -4,12 +4,10 @@
 ---
 # Write the keys that hosts already have as keyops_keys, for review (docs/how-to/move-in.md):
 #   ansible-playbook -i inventory keyops.lifecycle.adopt --become
-- name: Check that there is a host to search
-  hosts: localhost
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
 
 - name: Adopt existing keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

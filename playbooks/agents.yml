@@ -6,6 +6,11 @@
 # Apply the inventory's recovery groups to the archive, and exchange letters with the agents (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.agents
 # Repeat it whenever replies have arrived. It fails while a reply is outstanding. No host is contacted.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Apply the recovery groups of the inventory
   hosts: localhost
   connection: local

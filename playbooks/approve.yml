@@ -11,6 +11,11 @@
 # keyops_agent_allow_file: true allows keys from tokens to be recovered into files.
 # The agent confirms by typing the first eight characters of the request ID, so nothing is released without a terminal.
 # keyops_approve_without_asking: true is for tests.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Approve a recovery request
   hosts: localhost
   connection: local

@@ -5,6 +5,11 @@
 ---
 # Approve a decision about archived keys, on the agent's own machine (docs/reference/retention.md):
 #   ansible-playbook keyops.lifecycle.approve_decision -e @anna-approve.yml -e keyops_decision_id=...
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Approve a decision
   hosts: localhost
   connection: local

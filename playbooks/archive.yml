@@ -3,15 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Archive the nonsigning keys that exist: ansible-playbook -i inventory keyops.lifecycle.archive
-- name: Check the inventory
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
-      vars:
-        __keyops_required: [keyops_keys, keyops_recovery_groups]
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
+    __keyops_required: [keyops_keys, keyops_recovery_groups]
 
 - name: Archive keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

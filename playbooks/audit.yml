@@ -3,12 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Audit all hosts, report, and fail at a chosen severity: ansible-playbook -i inventory keyops.lifecycle.audit
-- name: Check that there is a host to audit
-  hosts: localhost
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
 
 - name: Audit and report
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

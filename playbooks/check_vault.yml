@@ -5,6 +5,11 @@
 # Check that the inventory's vault can be read with the current credential. Nothing is changed:
 #   ansible-playbook -i inventory keyops.lifecycle.check_vault
 # The role schedule uses it to test each job. With --check, a vault that does not exist yet counts as empty.
+- name: Require any host within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: any
+
 - name: Check access to the vault
   hosts: all:localhost
   gather_facts: false

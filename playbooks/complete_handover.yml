@@ -8,6 +8,11 @@
 # Or record the new agents of a recovery group, once its new shares are verified. With --check it shows the group ID:
 #   ansible-playbook -i inventory keyops.lifecycle.complete_handover -e keyops_group=office
 # keyops_recovery_groups must already list the successor or the new agents. A vault server requires the duty migrator.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Complete a handover
   hosts: localhost
   connection: local

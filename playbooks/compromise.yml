@@ -6,6 +6,11 @@
 #   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
 # Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is permanent: run it with --check first.
 # Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
+- name: Require localhost within the limit, and a host to search
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller_and_hosts
+
 - name: Ban the keys
   hosts: localhost
   connection: local
@@ -24,9 +29,6 @@
           - keyops_compromised_keys is defined or keyops_compromised_certificate is defined or keyops_compromised_host is defined
         fail_msg: Set keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host.
         quiet: true
-
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
 
     - name: Ban
       ansible.builtin.import_tasks: tasks/compromise_step.yml
@@ -54,13 +56,6 @@
   vars:
     __keyops_stolen: "{{ hostvars.localhost.__keyops_compromise.key_ids }}"
   tasks:
-    - name: Reject a limit that excludes the controller
-      ansible.builtin.assert:
-        that: hostvars.localhost.__keyops_compromise is defined
-        fail_msg: Nothing was banned, because --limit excludes localhost. Add localhost to --limit.
-        quiet: true
-      run_once: true
-
     - name: Process the trusted hosts
       when: inventory_hostname in hostvars.localhost.__keyops_compromise.fleet
       block:

@@ -6,6 +6,11 @@
 # Request a decision to destroy archived keys or release a hold, or carry out an approved decision (docs/reference/retention.md):
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_key_owner=... -e 'keyops_reason="..."'
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_decision_id=...
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Request a decision, or carry it out
   hosts: localhost
   connection: local

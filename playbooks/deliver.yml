@@ -4,15 +4,11 @@
 ---
 # Deliver keys to their owners, and remove them from the enrolment station where they were generated:
 #   ansible-playbook -i inventory keyops.lifecycle.deliver
-- name: Check the inventory
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
-      vars:
-        __keyops_required: [keyops_exports]
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
+    __keyops_required: [keyops_exports]
 
 - name: Deliver keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

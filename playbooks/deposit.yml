@@ -5,6 +5,11 @@
 # Write a deposit for an escrow agency, or store its receipt (docs/reference/escrow.md):
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_group=notary -e keyops_deposit_file=... -e keyops_deposit_key=...
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_receipt=... -e keyops_deposit_receipt_certificate=...
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Deposit keys with an escrow agency
   hosts: localhost
   connection: local

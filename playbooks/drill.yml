@@ -6,13 +6,10 @@
 #   ansible-playbook -i inventory keyops.lifecycle.drill -e keyops_host=mail1
 # The first run generates a key on the host, archives it, deletes it, and requests its recovery. When the agents have approved,
 # the same command recovers the key, reports how long that took, and removes it. No other key is touched.
-- name: Check the host name
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Require a known host in keyops_host
-      ansible.builtin.import_tasks: tasks/known_host.yml
+- name: Require a known host in keyops_host
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: host
 
 - name: Practise a recovery
   hosts: "{{ keyops_host | default('localhost') }}"

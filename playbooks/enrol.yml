@@ -4,6 +4,11 @@
 ---
 # Become a recovery agent, on your own machine: ansible-playbook keyops.lifecycle.enrol -e keyops_agent=anna
 # It generates your keys and certificates in ~/keyops/anna (keyops_agent_dir), and writes agent.yml for the officer.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Enrol a recovery agent
   hosts: localhost
   connection: local

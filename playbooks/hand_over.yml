@@ -6,6 +6,11 @@
 # Hand the shares of a departing agent over to their successor, on the departing agent's own machine:
 #   ansible-playbook keyops.lifecycle.hand_over -e @anna-approve.yml -e keyops_successor_file=berta.yml
 # berta.yml is the agent.yml that enrol has written for the successor (docs/reference/agents.md).
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Hand an agent's shares over to their successor
   hosts: localhost
   connection: local

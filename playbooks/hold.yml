@@ -5,6 +5,11 @@
 ---
 # Place a legal hold, which prevents the destruction of archived keys (docs/reference/retention.md):
 #   ansible-playbook -i inventory keyops.lifecycle.hold -e keyops_key_owner=alice@example.com -e 'keyops_reason="lawsuit 12 O 345/26"'
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Hold archived keys
   hosts: localhost
   connection: local

@@ -5,13 +5,10 @@
 # Archive the encryption keys in a directory of PKCS#12 files (docs/reference/windows.md). Try it with --check first:
 #   ansible-playbook -i inventory keyops.lifecycle.import_keys -e keyops_host=office1 \
 #     -e keyops_import_dir=/srv/old-archive -e keyops_import_list=/root/passwords.csv
-- name: Check the host name
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Require a known host in keyops_host
-      ansible.builtin.import_tasks: tasks/known_host.yml
+- name: Require a known host in keyops_host
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: host
 
 - name: Import keys
   hosts: "{{ keyops_host | default('localhost') }}"

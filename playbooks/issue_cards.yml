@@ -5,6 +5,12 @@
 # Issue people's smart cards on the enrolment station: ansible-playbook -i inventory keyops.lifecycle.issue_cards
 # The encryption key is generated on the station, archived and certified; the card generates the signing key (keyops_keys).
 # The encryption key (keyops_exports) and both certificates are then imported into the card.
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
+    __keyops_required: [keyops_exports]
+
 - name: Generate, archive and certify the keys
   ansible.builtin.import_playbook: provision.yml
 

@@ -6,6 +6,11 @@
 #   ansible-playbook keyops.lifecycle.lift -e keyops_key_id=... -e keyops_freeze_id=... -e 'keyops_reason="..."' -e @agent.yml
 # agent.yml has keyops_vault and keyops_agent, and names the keys as for the playbook approve. Before anything is
 # signed, the first eight characters of the freeze ID must be typed. keyops_lift_without_asking: true is for tests.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Approve unfreezing a key
   hosts: localhost
   connection: local

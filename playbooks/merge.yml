@@ -4,6 +4,11 @@
 ---
 # Merge the statements that agents have signed in a copy of the vault (docs/reference/agents.md):
 #   ansible-playbook -i inventory keyops.lifecycle.merge -e keyops_vault_copy=/srv/keyops/returned.db
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Merge the statements that agents have signed
   hosts: localhost
   connection: local

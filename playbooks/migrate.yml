@@ -7,6 +7,11 @@
 # migrate.yml sets keyops_migrate_source and keyops_migrate_destination, each with the options of keyops_vault. Stop all
 # plays, timers and agents that use the source first; then change keyops_vault everywhere. --check counts what would be
 # copied. An interrupted run can be repeated.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Migrate a vault
   hosts: localhost
   connection: local

@@ -3,13 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Install on the hosts what the modules need, once: ansible-playbook -i inventory keyops.lifecycle.prepare
-- name: Check that there is a host to prepare
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
 
 - name: Prepare the hosts
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

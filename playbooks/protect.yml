@@ -6,6 +6,11 @@
 # Add the post-quantum layer to the shares in the vault that lack it:
 #   ansible-playbook -i inventory keyops.lifecycle.protect
 # Each agent in keyops_recovery_groups needs a post_quantum_certificate. A vault server requires the duty migrator.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Protect the archive against quantum computers
   hosts: localhost
   connection: local

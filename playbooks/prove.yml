@@ -5,6 +5,11 @@
 ---
 # Prove that an agent's keys still decrypt their shares, on the agent's own machine:
 #   ansible-playbook keyops.lifecycle.prove -e @anna-approve.yml
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Prove that an agent's keys still work
   hosts: localhost
   connection: local

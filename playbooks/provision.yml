@@ -4,15 +4,11 @@
 ---
 # Generate keys, archive the nonsigning ones, create CSRs and obtain certificates (docs/reference/certificates.md):
 #   ansible-playbook -i inventory keyops.lifecycle.provision
-- name: Check the inventory
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
-      vars:
-        __keyops_required: [keyops_keys]
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
+    __keyops_required: [keyops_keys]
 
 - name: Provision keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

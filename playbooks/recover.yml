@@ -9,13 +9,10 @@
 # the passphrase, mode and owner from keyops_keys. keyops_recover_keys ([{key_id, key, ...}]) overrides keys and locations.
 # keyops_recover_into ({folder, passphrase, mode, owner, group}) writes all keys of the request, with all their certificates,
 # to one directory.
-- name: Check the host name
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Require a known host in keyops_host
-      ansible.builtin.import_tasks: tasks/known_host.yml
+- name: Require a known host in keyops_host
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: host
 
 - name: Recover keys
   hosts: "{{ keyops_host | default('localhost') }}"

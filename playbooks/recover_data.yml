@@ -7,13 +7,10 @@
 # case.yml has keyops_data_owner, keyops_reason, keyops_requester_key, keyops_requester_certificate, keyops_data_folder and
 # keyops_data_sources. The first run requests the keys, and shows what to tell the agents. When they have approved,
 # a second run decrypts the data. An interrupted run can be repeated.
-- name: Check the host name
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Require a known host in keyops_host
-      ansible.builtin.import_tasks: tasks/known_host.yml
+- name: Require a known host in keyops_host
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: host
 
 - name: Recover data
   hosts: "{{ keyops_host | default('localhost') }}"

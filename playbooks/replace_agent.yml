@@ -7,6 +7,11 @@
 #   ansible-playbook keyops.lifecycle.replace_agent -e @carl-approve.yml -e keyops_lost_agent=anna -e keyops_recipient=dora
 #     -e keyops_successor_file=berta.yml
 # The agents choose the recipient, who runs it last.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Replace a lost agent
   hosts: localhost
   connection: local

@@ -10,13 +10,10 @@
 #   keys with new locations:       keyops_request_keys ([{key_id, key, pin}])
 #   all keys of one owner:         -e keyops_request_all=true -e keyops_key_owner=alice@example.com
 # The request states each key's destination, which the agents see. A key on a token (pkcs11:) uses the PIN from keyops_keys.
-- name: Check the host name
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Require a known host in keyops_host
-      ansible.builtin.import_tasks: tasks/known_host.yml
+- name: Require a known host in keyops_host
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: host
 
 - name: Request archived keys
   hosts: "{{ keyops_host | default('localhost') }}"

@@ -7,6 +7,11 @@
 #   ansible-playbook keyops.lifecycle.reshare -e @carl-approve.yml -e keyops_group=office -e keyops_new_threshold=2
 #     -e keyops_new_agents=agents -e keyops_recipient=dora -e keyops_prover=gert
 # The agents choose the recipient, who runs it last, and the prover, who is one of the new agents.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Give a recovery group new shares
   hosts: localhost
   connection: local

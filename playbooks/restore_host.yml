@@ -7,13 +7,10 @@
 # The first run requests the keys, and shows what to tell the agents. When they have approved, the same command restores the keys,
 # with the modes, owners and certificates from keyops_keys. An interrupted run can be repeated.
 # Signing keys are never archived: run keyops.lifecycle.provision afterwards to generate new ones.
-- name: Check the host name
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Require a known host in keyops_host
-      ansible.builtin.import_tasks: tasks/known_host.yml
+- name: Require a known host in keyops_host
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: host
 
 - name: Restore a host's keys
   hosts: "{{ keyops_host | default('localhost') }}"

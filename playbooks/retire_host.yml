@@ -5,6 +5,11 @@
 # Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/reference/compromise.md):
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
 # Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoked_by_hand, keyops_officer_vault.
+- name: Require the host within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: "{{ 'former_host' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool else 'host' }}"
+
 - name: Retire a host
   hosts: "{{ keyops_host if keyops_host | default('') in groups['all'] else 'localhost' }}"
   gather_facts: false
@@ -22,10 +27,6 @@
         that: keyops_host is defined and keyops_reason is defined
         fail_msg: Set keyops_host and keyops_reason.
         quiet: true
-
-    - name: Fail for a host that the inventory does not have
-      ansible.builtin.import_tasks: tasks/known_host.yml
-      when: __keyops_is_there | bool
 
     - name: Find its keys
       ansible.builtin.include_role:

@@ -6,15 +6,11 @@
 #   all keys older than a time:     -e keyops_rotate_before=2026-11-22T12:00:00Z
 #   one of them:                    the same and -e keyops_rotate_only=/etc/keyops/mail.key
 #   a key that an audit named:      -e '{"keyops_rotate_key_ids": ["3b0c44..."]}'
-- name: Check the inventory
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  tasks:
-    - name: Fail when no host matches
-      ansible.builtin.import_tasks: tasks/matching_hosts.yml
-      vars:
-        __keyops_required: [keyops_keys]
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: hosts
+    __keyops_required: [keyops_keys]
 
 - name: Rotate keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

@@ -6,6 +6,11 @@
 # Show whether every archived key can be recovered today (docs/reference/status.md). No host is contacted:
 #   ansible-playbook -i inventory keyops.lifecycle.status
 #   ansible-playbook -i inventory keyops.lifecycle.status -e keyops_find=alice@example.com
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Show the status of the archive
   hosts: localhost
   connection: local

@@ -7,6 +7,11 @@
 #   ansible-playbook keyops.lifecycle.take_over -e @berta-approve.yml -e keyops_predecessor=anna
 # Or take over the new shares of a group that reshare has generated, on the machine of each of its agents, the prover's last:
 #   ansible-playbook keyops.lifecycle.take_over -e @gert-approve.yml -e keyops_group=office
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Take over the shares of a departing agent
   hosts: localhost
   connection: local

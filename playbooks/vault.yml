@@ -6,6 +6,11 @@
 #   ansible-playbook -i inventory keyops.lifecycle.vault -e @administrator.yml
 # administrator.yml has keyops_vault_admin, the server and an administrator's credential. The agents are those of all
 # hosts' keyops_recovery_groups.
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Prepare the vault server
   hosts: localhost
   connection: local

@@ -5,6 +5,11 @@
 # Verify a deposit and sign a receipt, on the escrow agency's own machine (docs/reference/escrow.md):
 #   ansible-playbook keyops.lifecycle.verify_deposit -e keyops_deposit_file=... -e keyops_depositor_certificate=... -e keyops_deposit_receipt=...
 #     -e keyops_deposit_key=...
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Verify a deposit
   hosts: localhost
   connection: local

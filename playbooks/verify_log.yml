@@ -5,6 +5,11 @@
 # Verify the event log of the vault, on the controller: ansible-playbook -i inventory keyops.lifecycle.verify_log
 # keyops_expected_heads lists heads that were seen before; the role schedule passes the head from its last run.
 # keyops_known_log_problems lists the marks of problems that have been investigated (lifecycle_log_info).
+- name: Require localhost within the limit
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_runs_on: controller
+
 - name: Verify the event log
   hosts: localhost
   connection: local

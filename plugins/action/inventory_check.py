@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     host_patterns,
     inventory_check,
+    required_hosts,
     variable_names,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate, variables_of
@@ -30,6 +31,9 @@ class ActionModule(LifecycleAction):
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
+        if task.params["runs_on"] is not None:
+            self._require_hosts(task)
+            return {"changed": False, "results": []}
         if task.params["pattern"] is None:
             names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
             return inventory_check.run(task, list(self._read_hosts(names)))
@@ -37,6 +41,26 @@ class ActionModule(LifecycleAction):
             inventory_check.require_variables(task.params["variables"], self._read_hosts(task.hosts))
         host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
         return {"changed": False, "results": []}
+
+    def _require_hosts(self, task: ControllerTask) -> None:
+        """Raise InventoryMistake unless the later plays have the hosts that they need."""
+        # The keyword hosts is evaluated with these variables, which include none of the inventory.
+        play_variables = self._task.get_variable_manager().get_vars(play=self._task.get_play())
+        required = [name for name in task.params["variables"] if name not in play_variables]
+        if required:
+            inventory_check.require_variables(required, self._read_hosts(task.hosts))
+        run = required_hosts.Run(
+            groups=self._variables["groups"],
+            loader=self._loader,
+            limit=str(self._variables.get("ansible_limit", "")),
+            included=self._variables["ansible_play_hosts_all"],
+            keyops_hosts=evaluate(self._templar, play_variables, "keyops_hosts"),
+            keyops_host=evaluate(self._templar, play_variables, "keyops_host"),
+            inventory_keyops_host=evaluate(self._templar, self._variables, "keyops_host"),
+            variables=required,
+            list_variables=lambda name: next(self._read_hosts([name])).variables,
+        )
+        required_hosts.require(task.params["runs_on"], run)
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         of_play = self._task.get_play().vars.keys() - variable_names.list_of_playbooks()

@@ -39,8 +39,25 @@ options:
         pattern has something to do. It fails if no host matches, or if a name in the pattern is not a host or a group.
     type: str
     version_added: 1.0.0
+  runs_on:
+    description:
+      - The hosts that the later plays need. Instead of looking for other mistakes, the module then fails unless these
+        hosts exist and C(--limit) includes them. The collection's playbooks run this check first.
+      - Run it once, in a play over C(localhost:all). The hosts of that play are those that the limit includes.
+      - Like the keyword C(hosts), it reads C(keyops_host) and C(keyops_hosts) from extra variables and the variables of
+        the play, and not from the inventory. O(pattern) is ignored.
+      - V(controller) needs C(localhost), and V(any) needs any host.
+      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost).
+      - V(controller_and_hosts) needs C(localhost). C(keyops_hosts) must match a host, which the limit may exclude.
+      - V(host) needs C(keyops_host). So does V(former_host), which needs C(localhost) instead if the inventory no
+        longer has that host.
+    type: str
+    choices: [any, controller, controller_and_hosts, hosts, host, former_host]
+    version_added: 1.1.0
   variables:
-    description: With O(pattern), the module also fails unless a host of the inventory has all these variables.
+    description:
+      - With O(pattern) or O(runs_on), the module also fails unless a host of the inventory has all these
+        variables. With O(runs_on=hosts), it fails as well if the limit excludes all such hosts of C(keyops_hosts).
     type: list
     elements: str
     default: []
@@ -98,6 +115,10 @@ ARGUMENT_SPEC = {
     "only_if_strict": {"type": "bool", "default": False},
     "hosts": {"type": "list", "elements": "str", "default": []},
     "pattern": {"type": "str"},
+    "runs_on": {
+        "type": "str",
+        "choices": ["any", "controller", "controller_and_hosts", "hosts", "host", "former_host"],
+    },
     "variables": {"type": "list", "elements": "str", "default": []},
 }
 

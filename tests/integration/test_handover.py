@@ -47,7 +47,7 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path) -> None:
         of("merge", leaving, keyops_vault_copy=str(copy)),
         of("complete_handover", leaving),
         of("prove", successor),
-    )
+    )[1::2]  # the first play of each playbook checks the limit
     assert "1 share(s) were handed to berta" in handed_over
     assert "1 share(s) are valid" in taken
     assert "signed by: agent-1, berta" in merged

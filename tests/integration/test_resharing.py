@@ -54,14 +54,15 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path, scene: story.Scene
         own = {"keyops_agent": agent.name, "keyops_agent_dir": str(agent.folder), "keyops_group": "office"}
         return name, {**own, **variables}
 
-    released, dummy, made = controller.playbooks(host, *(of("reshare", agent, **to) for agent in old))
+    # The first play of each playbook checks the limit.
+    released, dummy, made = controller.playbooks(host, *(of("reshare", agent, **to) for agent in old))[1::2]
     early = controller.start_playbook(host, *of("complete_handover", old[0]))
     assert early.process.wait(timeout=600) != 0 and "carl, dora must run take_over" in early.text()
     *taken, completed = controller.playbooks(
         host,
         *(of("take_over", agent) for agent in (new[2], new[1], new[0])),
         of("complete_handover", old[0]),
-    )
+    )[1::2]
     assert "1 share(s) were released to agent-3" in released
     assert f"If {scene.vault_path} is a copy of the vault, pass it to the next agent" in released
     assert "1 share(s) were generated" in made

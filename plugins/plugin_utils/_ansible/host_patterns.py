@@ -19,11 +19,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
 
 
+def list_matches(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> list[str]:
+    """Return the hosts that a pattern matches, regardless of --limit."""
+    return inventory_hostnames.LookupModule(loader).run([pattern], {"groups": groups})
+
+
 def require_match(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> None:
     """Raise InventoryMistake unless the pattern matches a host, and each plain name in it is a host or a group."""
     names = filter(_PLAIN_NAME.fullmatch, (part.lstrip("!&") for part in split_host_pattern(pattern)))
     mistyped = list_unknown(names, [*groups["all"], *groups, "localhost", "127.0.0.1"])
-    if mistyped or not inventory_hostnames.LookupModule(loader).run([pattern], {"groups": groups}):
+    if mistyped or not list_matches(pattern, groups, loader):
         raise InventoryMistake(
             f"No host of the inventory matches {', '.join(mistyped) or pattern}, so nothing was done. Correct "
             "keyops_hosts or the inventory."

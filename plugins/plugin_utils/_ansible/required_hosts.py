@@ -1,0 +1,168 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Checks that a playbook has the hosts that it needs, because Ansible skips a play without hosts and reports success.
+
+The hosts within --limit are taken from Ansible. The text of the limit is used only for the message and the remedy.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ansible.inventory.manager import split_host_pattern
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_patterns
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
+
+_CONTROLLER = "localhost"
+_DEFAULT_PATTERN = "all:!localhost"
+_ON_CONTROLLER = "localhost, where this playbook runs"
+_NAME_HOST = "Name a host with -e keyops_host=NAME."
+#: A suggested limit names at most this many hosts one by one.
+_MOST_SUGGESTED = 20
+
+
+@dataclass(frozen=True)
+class Run:
+    """What selects the hosts of a playbook.
+
+    Attributes:
+        groups: The hosts of each inventory group.
+        loader: Ansible's data loader.
+        limit: The value of --limit, or an empty string.
+        included: The hosts within the limit, including the implicit localhost.
+        keyops_hosts: The value that the keyword ``hosts`` sees, or None.
+        keyops_host: The value that the keyword ``hosts`` sees, or None.
+        inventory_keyops_host: The value that a task sees, which may come from the inventory.
+        variables: A host has work to do only if it has all these variables.
+        list_variables: Returns the names of a host's variables.
+    """
+
+    groups: Mapping[str, Sequence[str]]
+    loader: Any
+    limit: str
+    included: Sequence[str]
+    keyops_hosts: object
+    keyops_host: object
+    inventory_keyops_host: object
+    variables: Sequence[str]
+    list_variables: Callable[[str], Collection[str]]
+
+
+def require(runs_on: str, run: Run) -> None:
+    """Raise InventoryMistake unless the hosts that ``runs_on`` names exist and are within the limit."""
+    if runs_on == "controller":
+        _require_controller(run)
+    elif runs_on == "controller_and_hosts":
+        _require_controller_and_hosts(run)
+    elif runs_on == "hosts":
+        _require_hosts(run)
+    elif runs_on == "host":
+        _require_host(run)
+    elif runs_on == "former_host":
+        _require_former_host(run)
+
+
+def _require_controller(run: Run) -> None:
+    if _excludes_controller(run):
+        raise _build_error(run, _ON_CONTROLLER, _suggest_limit(run, _CONTROLLER))
+
+
+def _require_controller_and_hosts(run: Run) -> None:
+    host_patterns.require_match(_read_pattern(run), run.groups, run.loader)
+    if _excludes_controller(run):
+        # No other limit is suggested: the playbook fails at its end while any host has not been searched.
+        raise _build_error(run, _ON_CONTROLLER, None)
+
+
+def _require_hosts(run: Run) -> None:
+    pattern = _read_pattern(run)
+    host_patterns.require_match(pattern, run.groups, run.loader)
+    if not run.limit:
+        return
+    matches = host_patterns.list_matches(pattern, run.groups, run.loader)
+    included = _list_included(run)
+    remaining = [name for name in matches if name in included]
+    if not remaining:
+        example = _find_host_with_work(run, matches) or matches[0]
+        raise _build_error(run, f"every host of keyops_hosts ({pattern})", _suggest_limit(run, example))
+    if _find_host_with_work(run, remaining):
+        return
+    if excluded := _find_host_with_work(run, matches):
+        raise _build_error(run, f"every host that has {' and '.join(run.variables)}", _suggest_limit(run, excluded))
+
+
+def _require_host(run: Run) -> None:
+    host = run.keyops_host
+    if host is None and run.inventory_keyops_host is None:
+        raise InventoryMistake(f"keyops_host is missing. {_NAME_HOST}")
+    if host is None and run.inventory_keyops_host != _CONTROLLER:
+        raise InventoryMistake(f"keyops_host cannot select a host if it is set in the inventory. {_NAME_HOST}")
+    name = _CONTROLLER if host is None else str(host)
+    if unknown := list_unknown([name], run.groups["all"]):
+        raise InventoryMistake(f"The inventory has no host {unknown[0]}. {_NAME_HOST}")
+    if name not in run.included:
+        raise _build_error(run, f"{name} (keyops_host)", _suggest_limit(run, name))
+
+
+def _require_former_host(run: Run) -> None:
+    if run.keyops_host in run.groups["all"]:
+        _require_host(run)
+    else:
+        _require_controller(run)
+
+
+def _read_pattern(run: Run) -> str:
+    """Return keyops_hosts, which may be a list, as one pattern."""
+    if run.keyops_hosts is None:
+        return _DEFAULT_PATTERN
+    if isinstance(run.keyops_hosts, (list, tuple)):
+        return ",".join(map(str, run.keyops_hosts))
+    return str(run.keyops_hosts)
+
+
+def _list_included(run: Run) -> set[str]:
+    """Return the hosts within the limit. The implicit localhost has the name by which the limit calls it."""
+    included = set(run.included)
+    if included.difference(run.groups["all"]):
+        included.add(_CONTROLLER)
+    return included
+
+
+def _excludes_controller(run: Run) -> bool:
+    """Check whether the limit leaves ``hosts: localhost`` empty. That name may also match 127.0.0.1 or a group."""
+    if not run.limit:
+        return False
+    return _list_included(run).isdisjoint(host_patterns.list_matches(_CONTROLLER, run.groups, run.loader))
+
+
+def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
+    """Return the first of these hosts that has all required variables."""
+    for name in names:
+        if set(run.variables).issubset(run.list_variables(name)):
+            return name
+    return None
+
+
+def _suggest_limit(run: Run, missing: str) -> str | None:
+    """Return a limit that includes the same hosts and the missing one, or None if it would be too long."""
+    parts = split_host_pattern(run.limit)
+    # Ansible applies exclusions and intersections last, so they could remove the added host. A file may contain them.
+    if not any(part.startswith(("!", "&", "@")) for part in parts):
+        return ",".join([*parts, missing])
+    if len(run.included) <= _MOST_SUGGESTED:
+        return ",".join([*run.included, missing])
+    return None
+
+
+def _build_error(run: Run, excluded: str, suggestion: str | None) -> InventoryMistake:
+    remedy = "Run the playbook without --limit"
+    if suggestion:
+        remedy += f", or with --limit {shlex.quote(suggestion)}"
+    return InventoryMistake(f"Nothing was done, because the limit {run.limit} excludes {excluded}. {remedy}")
