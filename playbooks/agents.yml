@@ -30,6 +30,7 @@
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         letters_dir: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_letters_dir | expanduser] | path_join if keyops_letters_dir is defined else omit }}"
         unfreeze: "{{ keyops_unfreeze | default(omit) }}"
+        write_off: "{{ keyops_write_off | default(omit) }}"
         reason: "{{ keyops_reason | default(omit) }}"
         expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
       register: __keyops_agents
@@ -59,7 +60,9 @@
         msg: >-
           {{ 'Check mode: no letter was written. ' if ansible_check_mode else '' -}}
           {{ (('A real run would wait for ' if ansible_check_mode else 'Waiting for ')
-              ~ __keyops_agents.results | map(attribute='agent') | unique | join(', ') ~ '. ') if __keyops_agents.results else '' -}}
+              ~ __keyops_awaited | map(attribute='agent') | unique | join(', ') ~ '. ') if __keyops_awaited else '' -}}
           {{ 'Solve the problems above. ' if __keyops_agents.problems else '' -}}
           Run this playbook {{ 'without --check' if ansible_check_mode else 'again' }} to continue.
+      vars:
+        __keyops_awaited: "{{ __keyops_agents.results | rejectattr('optional') | list }}"
       when: not __keyops_agents.converged

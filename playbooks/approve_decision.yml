@@ -43,6 +43,12 @@
         signing_key: "{{ __keyops_own_signing_key }}"
         signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
         signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        encryption_key: "{{ __keyops_own_encryption_key }}"
+        encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+        encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+        wrapping_key: "{{ __keyops_wrapping | default(omit, true) }}"
+        wrapping_key_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+        wrapping_key_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
         post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
@@ -58,6 +64,7 @@
             {{ row.key_id }} {{ row.host }}:{{ row.key }} of {{ row.key_owner }}
           {% endfor %}
           {{ {'destroy': 'PERMANENTLY DESTROY', 'lift_hold': 'RELEASE all holds on', 'retire': 'DESTROY replaced shares of',
+              'retire_revision': 'DESTROY all shares of a group that has lost its quorum in',
               'protect': 'DESTROY shares without a post-quantum layer in'}[
              __keyops_looked_at.purpose] }} the archive of
           {{ __keyops_looked_at.key_count }} key(s):

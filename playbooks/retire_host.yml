@@ -16,6 +16,8 @@
   vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
     __keyops_is_there: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
+    # The second list adds the certificates that follow from the issuer.
+    __keyops_declared: "{{ keyops_keys | default([]) + keyops_keys | default([]) | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -37,7 +39,18 @@
     - name: Confirm that its decryption keys are recoverable
       ansible.builtin.import_tasks: tasks/retirement_step.yml
       vars:
-        __keyops_finish: false
+        __keyops_stage: check
+
+    - name: Confirm that its keys can be removed
+      keyops.lifecycle.private_key: &removal
+        keys: "{{ __keyops_retirement.results | keyops.lifecycle.retired_keys(__keyops_declared) }}"
+        recovery_groups: "{{ __keyops_all_groups }}"
+        vault: "{{ keyops_vault }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      check_mode: true
+      changed_when: false
+      diff: false
+      when: __keyops_retirement.results | length > 0
 
     - name: Revoke
       ansible.builtin.include_tasks: tasks/revoke.yml
@@ -45,17 +58,19 @@
         __keyops_to_revoke: "{{ __keyops_retirement.to_revoke }}"
         __keyops_revocation_reason: cessationOfOperation
 
-    - name: Remove its keys
-      keyops.lifecycle.private_key:
-        keys: "{{ __keyops_retirement.results | keyops.lifecycle.retired_keys(keyops_keys | default([])) }}"
-        vault: "{{ keyops_vault }}"
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
-      when: __keyops_retirement.results | length > 0
-
-    - name: Remove its state, and record the retirement
+    - name: Record the retirement
       ansible.builtin.import_tasks: tasks/retirement_step.yml
       vars:
-        __keyops_finish: true
+        __keyops_stage: record
+
+    - name: Remove its keys
+      keyops.lifecycle.private_key: *removal
+      when: __keyops_retirement.results | length > 0
+
+    - name: Remove its state
+      ansible.builtin.import_tasks: tasks/retirement_step.yml
+      vars:
+        __keyops_stage: finish
 
     - name: Show the report
       ansible.builtin.debug:

@@ -24,7 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import SHARE_PURPOSES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    RETIRE_REVISION,
+    SHARE_PURPOSES,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decision_approval,
@@ -33,6 +36,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent.listings import Line, Listing
@@ -42,9 +47,17 @@ _DECISIONS = {
     "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
     "protect": "destroy the shares of {keys} that lack the post-quantum layer. Those with it remain",
     "retire": "destroy the replaced shares of {keys}. The current agents keep theirs, and only they can then recover "
-    "the "
-    "keys from this vault",
+    "the keys from this vault",
+    RETIRE_REVISION: "destroy ALL old shares of {keys}, because too many of their agents are reported as lost. The "
+    "keys were archived again, and only the new agents can then recover them from this vault",
 }
+_RETIRING = (
+    "If you are a new agent, this machine decrypts each of your new shares before it signs.",
+    f"It takes effect {retirement_waits.PERIOD.days} days after a quorum of the new agents has approved, or at once if "
+    "all old agents who are not lost approve too.",
+    "If you are an old agent and doubt that the agents are lost, object with --decline REASON, and call the officer. "
+    "That doubles the wait.",
+)
 
 
 @dataclass(frozen=True)
@@ -72,6 +85,11 @@ def _name_requester(certificate: bytes) -> str:
     return f'"{subject.removeprefix("CN=")}"'
 
 
+def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
+    entries = [f"key {key_id[:16]} ({reason})" for key_id, reason in alarms.read(vault, key_ids).items()]
+    return Listing("ALARM: there is evidence that these keys sign, so recovering them could allow forgery:", entries)
+
+
 def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
     request = stored_requests.read_verified(vault, step.subject_id)
     request_statement.require_open(request, times.now())
@@ -85,6 +103,7 @@ def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
         Listing("Archived from:", [_name_key(item) for item in valid]),
         Listing("Keys without a valid record:", [key_id for key_id in request.key_ids if not revisions.get(key_id)]),
         Listing("Going to:", [place for place in request.places if place]),
+        _list_alarms(vault, request.key_ids),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
     ]
     if any(item.wrapping and not request.into_token(item.key_id) for item in valid):
@@ -97,11 +116,17 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
     decision, about = decisions.read(vault, step.subject_id), decision_approval.About("")
     decision_statement.require_open(decision)
     keys: list[str] = []
+    key_ids: list[str] = []
+    new_agents: set[str] = set()
     for page in decisions.read_targets(vault, decision):
         present = about.add(vault, page, decision.purpose)
         keys += [_name_key(revisions[-1]) for revisions in present.values()]
+        key_ids += present
+        for target in page if decision.purpose == RETIRE_REVISION else ():
+            agents = records.list_agents(present[target.key_id])
+            new_agents.update(agent.name for agent in agents if agent.share in target.sealed_keys)
     shown = about.show()
-    caller = "the officer" if decision.purpose in SHARE_PURPOSES else "the requester"
+    caller = "the officer" if decision.purpose in (*SHARE_PURPOSES, RETIRE_REVISION) else "the requester"
     requester = _name_requester(decision.requester_certificate) if caller == "the requester" else "The officer"
     lines: list[Line] = [
         f"{requester} asks to {_DECISIONS[decision.purpose].format(keys=count_keys(shown['key_count']))}.",
@@ -110,8 +135,13 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
         Listing("Keys:", keys),
         Listing("Holds:", [row["reason"] for row in shown["holds"]]),
         Listing("Old shares of:", [row["name"] for row in shown["former_agents"]]),
-        "It takes effect once a quorum has approved.",
+        Listing("New agents:", new_agents),
+        _list_alarms(vault, key_ids),
     ]
+    if decision.purpose == RETIRE_REVISION:
+        lines += _RETIRING
+    else:
+        lines.append("It takes effect once a quorum has approved.")
     if decision.purpose != "lift_hold":
         lines.append("Old backups are not affected.")
     return Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
@@ -125,6 +155,7 @@ def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
     lines: list[Line] = [
         Listing("The officer asks to unfreeze", locations or [f"key {step.key_id}"], "."),
         Listing("It was frozen because:", reasons),
+        _list_alarms(vault, [step.key_id]),
         f"You would sign this reason: {step.reason}",
         "Once a quorum has agreed, it can be recovered again. Agree only if it has never been used to sign.",
     ]

@@ -21,14 +21,20 @@
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_rotated
 
-    - name: Remove the stolen decryption keys that the current agents can recover
+    - name: Remove the stolen decryption keys that the current agents can recover, or that may be lost
       keyops.lifecycle.private_key:
         keys: "{{ __keyops_removable }}"
+        recovery_groups: "{{ keyops_recovery_groups | default([]) }}"
         vault: "{{ keyops_vault }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       vars:
+        __keyops_options: "{{ __keyops_items | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
+        __keyops_waived: >-
+          {{ __keyops_rotated.results | keyops.lifecycle.retired_keys(__keyops_options, __keyops_stolen)
+             | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived') }}
         __keyops_removable: >-
-          {{ __keyops_rotated.results | keyops.lifecycle.retired_keys(__keyops_items, hostvars.localhost.__keyops_compromise.recoverable) }}
+          {{ __keyops_rotated.results | keyops.lifecycle.retired_keys(__keyops_options, hostvars.localhost.__keyops_compromise.recoverable)
+             | union(__keyops_waived) }}
       when: __keyops_removable | length > 0
   rescue:
     - name: Record the failure for the report

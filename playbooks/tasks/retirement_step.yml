@@ -11,9 +11,10 @@
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"
     found: "{{ __keyops_searched | default(omit) if __keyops_is_there | bool else omit }}"
     expendable: >-
-      {{ keyops_keys | default([]) | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'true') | map(attribute='key') }}
+      {{ keyops_keys | default([]) | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'truthy', true) | map(attribute='key') }}
     revoked: "{{ __keyops_revoked | default([]) }}"
     revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) }}"
-    finish: "{{ __keyops_finish }}"
+    record: "{{ __keyops_stage == 'record' }}"
+    finish: "{{ __keyops_stage == 'finish' }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_retirement

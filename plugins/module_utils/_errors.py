@@ -254,6 +254,10 @@ class HostRefused(Refusal):
     """The host was reported as compromised or retired, or created its recovery request before it was rebuilt."""
 
 
+class HandoverDeclinedRefused(ArchiveRefusal):
+    """Archiving the key again would give a share to a new agent whose handover was declined."""
+
+
 class DestroyedRefused(ArchiveRefusal):
     """The key's archive was destroyed under dual control; its revision numbers are not reused."""
 

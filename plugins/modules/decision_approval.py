@@ -33,6 +33,32 @@ options:
   post_quantum_key_passphrase:
     description: Passphrase of O(post_quantum_key). The default is O(signing_key_passphrase).
     type: str
+  encryption_key:
+    description: >-
+      Path or C(pkcs11:) URI of the agent's encryption key. A decision with the purpose V(retire_revision) needs it,
+      because the agent first decrypts their new shares.
+    type: str
+    version_added: 1.1.0
+  encryption_key_passphrase:
+    description: Passphrase of O(encryption_key).
+    type: str
+    version_added: 1.1.0
+  encryption_key_pin:
+    description: PIN of the token that has O(encryption_key).
+    type: str
+    version_added: 1.1.0
+  wrapping_key:
+    description: Path or C(pkcs11:) URI of the agent's wrapping key, for new shares of keys from tokens.
+    type: str
+    version_added: 1.1.0
+  wrapping_key_passphrase:
+    description: Passphrase of O(wrapping_key).
+    type: str
+    version_added: 1.1.0
+  wrapping_key_pin:
+    description: PIN of the token that has O(wrapping_key).
+    type: str
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.signing_key
   - keyops.lifecycle.options.step
@@ -112,11 +138,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 ARGUMENT_SPEC = {
     **_options.VAULT,
     "decision_id": {"type": "str", "required": True},
-    "agent": {"type": "str", "required": True},
-    "signing_key": {"type": "str", "required": True, "no_log": False},
-    "signing_key_passphrase": {"type": "str", "no_log": True},
-    "signing_key_pin": {"type": "str", "no_log": True},
-    **_options.POST_QUANTUM_KEY,
+    **_options.AGENT_KEYS,
+    "encryption_key": {"type": "str", "no_log": False},
 }
 
 

@@ -17,6 +17,7 @@ description:
     C(keyops-agent).
   - The module changes agents and thresholds, adds post-quantum layers, requests proofs, and arranges the destruction of
     replaced shares. It also writes the letters for pending recovery requests and decisions.
+  - After a waiting period, it retires revisions whose group has lost its quorum, if their keys were archived again.
   - Runs on the controller. Repeat the task until RV(converged) is true. On a vault server, it requires the duty
     C(migrator).
 options:
@@ -29,8 +30,17 @@ options:
   unfreeze:
     description: ID of a frozen key that the agents are asked to unfreeze. Later runs remember it.
     type: str
+  write_off:
+    description:
+      - Key IDs, owners or hosts. Those of their keys that nobody can recover are written off, with O(reason) in the event
+        log. This destroys nothing.
+      - The status then lists such a key and passes, and the key holds up no change of agents.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.1.0
   reason:
-    description: The reason for O(unfreeze). The agents sign it.
+    description: The reason for O(unfreeze), which the agents sign, or for O(write_off).
     type: str
   expected_heads:
     description: Heads that the event log must contain before shares are destroyed.
@@ -63,7 +73,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 converged:
-  description: Whether the vault matches the inventory and no reply is outstanding.
+  description: Whether the vault matches the inventory and no required reply is outstanding.
   returned: success
   type: bool
 results:
@@ -101,6 +111,11 @@ results:
       description: Whether this run wrote these files.
       returned: success
       type: bool
+    optional:
+      description: Whether the letter only gives an old agent the chance to approve or object, and needs no reply.
+      returned: success
+      type: bool
+      version_added: 1.1.0
 codes:
   description: The codes that the officer reads to the agents by telephone, by subject, or V(null).
   returned: success
@@ -134,6 +149,7 @@ ARGUMENT_SPEC = {
     "destroyer_vault": _options.VAULT["vault"],
     "letters_dir": {"type": "path"},
     "unfreeze": {"type": "str"},
+    "write_off": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str"},
     **_options.EXPECTED_HEADS,
 }

@@ -120,6 +120,10 @@ def alarm(key_id: str) -> str:
     return f"freezes/alarm/{key_id}"
 
 
+def handover_state(agent_id: str, number: int) -> str:
+    return f"freezes/successor/{agent_id}/{number}"
+
+
 def agent_state(agent_id: str, number: int) -> str:
     return f"freezes/agent/{agent_id}/{number}"
 
@@ -134,6 +138,26 @@ def hold(key_id: str, number: int) -> str:
 
 def destroyed(key_id: str) -> str:
     return f"destroyed/{key_id}"
+
+
+def retired_revision(key_id: str, number: int) -> str:
+    """This and the following are below ``destroyed/``, where only a destroyer or a migrator can create objects."""
+    return f"destroyed/revision/{key_id}/{number}"
+
+
+def retirement_wait(decision_id: str) -> str:
+    return f"destroyed/wait/{decision_id}"
+
+
+def retirement_objection(decision_id: str) -> str:
+    return f"destroyed/objection/{decision_id}"
+
+
+WRITE_OFFS = "destroyed/writeoff/"
+
+
+def write_off(key_id: str, sealed_key: str) -> str:
+    return f"{WRITE_OFFS}{key_id}/{sealed_key}"
 
 
 def decision(digest: str) -> str:

@@ -34,7 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 
-PURPOSES = ("destroy", "lift_hold", "protect", "retire")
+#: Destroys all shares of an archive whose group has lost its quorum, after the key was archived again.
+RETIRE_REVISION = "retire_revision"
+PURPOSES = ("destroy", "lift_hold", "protect", "retire", RETIRE_REVISION)
 #: Those that destroy shares which nobody needs, and no key.
 SHARE_PURPOSES = ("protect", "retire")
 #: Keys in one page, and digests: it fits any vault.
@@ -49,6 +51,7 @@ class Target:
         sealed_keys: digests, sorted: what is destroyed. A key that was archived anew is another target. With
             ``protect``, those of its shares that were there with the post-quantum layer; and those of former agents
             without it, whose places others have taken. With ``retire``, all replaced shares and their heirs'.
+            With ``retire_revision``, the old sealed keys, and the shares of the revision that replaces them.
         holds: how many there were. One more is not lifted by this decision.
     """
 

@@ -19,13 +19,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    RETIRE_REVISION,
     SHARE_PURPOSES,
     Target,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import describe_requester
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     current_revisions,
     destroyed_archives,
@@ -77,6 +78,8 @@ class About:
                 )
         if purpose in SHARE_PURPOSES:
             self._former.update(_count_former(page, sound, present))
+        if purpose == RETIRE_REVISION:
+            self._former.update(_count_retiring(page, sound))
         self._owners.update(target.key_owner for target in page)
         self.names.update(agent.name for dummy, agent in _list_agents(present))
         self.agents.update(
@@ -102,12 +105,17 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
     decision = decisions.read(task.vault, decision_id)
     about = About(task.params["agent"])
     covered_keys: list[dict[str, str]] = []
+    unverified: set[str] = set()
     for page in decisions.read_targets(task.vault, decision):
         present = about.add(task.vault, page, decision.purpose)
         covered_keys += [_describe_key(target, present[target.key_id][-1]) for target in page]
         if decision.purpose in SHARE_PURPOSES:
             _check_layers(task, present, {digest for target in page for digest in target.sealed_keys}, decision.purpose)
+        if decision.purpose == RETIRE_REVISION:
+            unverified |= _decrypt_new_shares(task, page)
     require_agent(task.params["agent"], about.names)
+    for agent_id in unverified:
+        about.agents.pop(agent_id, None)
     names = (paths.decision_approval(decision_id, agent_id, 1) for agent_id in about.agents)
     approvals = {path.split("/")[3]: [canonical.encode(content)] for path, content in task.vault.read(names).items()}
     relay = {"envelope": canonical.encode(envelope), "agents": about.agents, "approvals": approvals}
@@ -150,6 +158,51 @@ def _count_former(page: Iterable[Target], sound: Sound, present: Sound) -> Count
             )
         former.update({names[digest] for digest in named - _name_shares(present[target.key_id]).keys()})
     return former
+
+
+def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
+    """Count the keys of which each old agent loses a share, by the agent's name.
+
+    Raises:
+        RecordMismatch: the decision names something that is neither a sealed key nor a share of its key.
+    """
+    retiring: Counter[str] = Counter()
+    for target in page:
+        revisions = valid[target.key_id]
+        known = {*_name_shares(revisions), *(revision.sealed_key for revision in revisions)}
+        if not known.issuperset(target.sealed_keys):
+            raise RecordMismatch(
+                f"key {target.key_id} does not have the revisions that the decision lists; ask for a new decision"
+            )
+        old = [revision for revision in revisions if revision.sealed_key in target.sealed_keys]
+        retiring.update(set(_name_shares(old).values()))
+    return retiring
+
+
+def _decrypt_new_shares(task: ControllerTask, page: Sequence[Target]) -> set[str]:
+    """Have the agent's machine decrypt each of their shares that the decision names.
+
+    Returns:
+        The IDs under which the agent must not sign: they have such shares, for another encryption key than this one.
+
+    Raises:
+        HostFailed: a share cannot be decrypted.
+    """
+    name = task.params["agent"]
+    valid = records.read_valid(task.vault, [target.key_id for target in page])
+    wanted: Sound = {}
+    agent_ids = set()
+    for target in page:
+        for revision in valid[target.key_id]:
+            agents = records.list_agents([revision])
+            own = {agent.agent_id for agent in agents if agent.name == name and agent.share in target.sealed_keys}
+            if own:
+                wanted.setdefault(target.key_id, []).append(revision)
+                agent_ids |= own
+    if not wanted:
+        return set()
+    reply = task.call("decrypt", {"keys": vault_contents.read_for_agent(task.vault, wanted, name)})
+    return agent_ids - {reply.relay["agent_id"]}
 
 
 def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:

@@ -21,9 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     destroyed_archives,
     key_history,
     key_summary,
+    records,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import NamedShares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Keys whose records are read at once.
@@ -92,6 +94,9 @@ def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
         return _list_open(task.vault), []
     key_ids = sorted(key_history.choose_keys(task.vault, named, owner))
     reasons = _find_reasons_against(task, key_ids)
+    if not named:
+        written_off = write_offs.read(task.vault, records.read_valid(task.vault, key_ids))
+        reasons.update(dict.fromkeys(written_off, "written off, so no quorum can decide about it"))
     chosen = [key_id for key_id in key_ids if key_id not in reasons]
     left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]
     if left_out and (named or not chosen):

@@ -56,7 +56,8 @@ class SentLetter:
 def write_line(row: Mapping) -> str:
     """Such a row in words."""
     note = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
-    return f"{row['agent']} is asked to {STEPS[row['step']]} (since {row['sent'][:10]}){note}"
+    optional = "; no reply is required" if row.get("optional") else ""
+    return f"{row['agent']} is asked to {STEPS[row['step']]} (since {row['sent'][:10]}{optional}){note}"
 
 
 def read_last_round(vault: Vault) -> list[SentLetter]:

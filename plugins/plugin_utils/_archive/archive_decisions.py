@@ -18,11 +18,14 @@ rules that fits:
 4. This host's archive only lacks a certificate: it gets a new revision, and is not sealed again.
 5. It would have to be archived again, and its token does not give it out any more: refused.
 6. It is to be sealed.
+
+If the handover to a new agent was declined, an archived key keeps its groups in rules 3 and 4. If it would be sealed
+again for another reason, it is refused.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -32,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ar
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
 
@@ -63,12 +66,14 @@ class Terms:
         key_owner, groups: of the task.
         forbidden: the policy's refusal for a usage, or None; None where the task has no policy.
         host: the task's. Only the host that has proved possession of a key may add certificates to its archive.
+        declined: by agent ID, a sentence about each agent whose handover was declined.
     """
 
     key_owner: str
     groups: tuple[RecoveryGroup, ...]
     forbidden: Callable[[str | None], dict | None] | None = None
     host: str = ""
+    declined: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -140,14 +145,27 @@ def _decide(
     archives = known.archives(key_id)
     own = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
     differences = [_list_differences(archive, wanted, terms) for archive in own]
+    declined = [terms.declined[each] for each in find_new_agents(key_id, known, terms.declined)]
+    if declined:
+        differences = [tuple(name for name in names if name != "recovery_groups") for names in differences]
     if () in differences:
         return replace(wanted, state="archived", revision=own[differences.index(())])
     for archive, outdated in zip(own, differences):
         if outdated == ("certificates",) and archive.host == terms.host:
             return replace(wanted, revision=archive, outdated=outdated)
+    if declined:
+        message = f"it is not archived again, because {declined[0]}"
+        return Decision(index, row, "refused", {"class": _errors.HandoverDeclinedRefused.__name__, "message": message})
     if row["stays_inside"]:
         return Decision(index, row, "refused", _refuse_kept_inside(row["stays_inside"], bool(archives)))
     return replace(wanted, outdated=differences[0]) if own else wanted
+
+
+def find_new_agents(key_id: str, known: KeysInVault, agent_ids: Collection[str]) -> list[str]:
+    """Return those of the agents whom no revision of an archived key names; none for a new key."""
+    revisions = known.records(key_id) if agent_ids else ()
+    recorded = {agent.agent_id for agent in records.list_agents(revisions)}
+    return [agent_id for agent_id in agent_ids if agent_id not in recorded] if revisions else []
 
 
 def to_seal(decisions: Iterable[Decision]) -> list[Decision]:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which revisions are in use: those that no change of agents has superseded (_membership/successions.py)."""
+"""Which revisions are in use: those that are neither superseded (_membership/successions.py) nor retired."""
 
 from __future__ import annotations
 
@@ -13,7 +13,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    destroyed_archives,
+    records,
+    retired_revisions,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -63,7 +67,7 @@ def find_superseded(
     sound: Mapping[str, Sequence[Record]],
     statements: dict[successions.Pair, list[bytes]] | None = None,
 ) -> dict[str, frozenset[int]]:
-    """By key ID, the numbers of the revisions that a succession has superseded.
+    """By key ID, the numbers of the revisions that a succession has superseded, or that were retired.
 
     Args:
         statements: those that are known; what is read is added.
@@ -72,7 +76,11 @@ def find_superseded(
     pairs = {pair for revisions in sound.values() for pair in successions.list_pairs(revisions)}
     if unknown := pairs - statements.keys():
         statements.update(read_statements(vault, unknown))
-    return {key_id: successions.find_superseded(revisions, statements) for key_id, revisions in sound.items()}
+    retired = retired_revisions.find(vault, sound)
+    return {
+        key_id: successions.find_superseded(revisions, statements) | retired.get(key_id, frozenset())
+        for key_id, revisions in sound.items()
+    }
 
 
 def read_statements(vault: Vault, pairs: Iterable[successions.Pair]) -> dict[successions.Pair, list[bytes]]:

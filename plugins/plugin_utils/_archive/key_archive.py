@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import refuse_blanks
@@ -58,13 +59,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     Decision,
     Terms,
     decide,
+    find_new_agents,
     list_to_register,
     list_unsound,
     to_seal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -109,7 +111,9 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
     ]
 
     certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
-    terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host)
+    declined, about_handovers = _read_handovers(task.vault, groups, known)
+    warnings += about_handovers
+    terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host, declined)
     decisions = decide(rows, certificates, known, terms, owners)
     warnings += [problem.warning for problem in list_unsound(decisions, known)]
 
@@ -151,6 +155,23 @@ def _add_predecessors(task: ControllerTask, reply: HostReply) -> tuple[Controlle
         items.append(rotated_keys.make_item(task.params["keys"][old["index"]], old["row"]["key"], old["certificate"]))
         rows.append(old["row"])
     return replace(task, params={**task.params, "keys": items}), rows
+
+
+def _read_handovers(
+    vault: Vault, groups: tuple[RecoveryGroup, ...], known: KeysInVault
+) -> tuple[dict[str, str], list[str]]:
+    """Return ``Terms.declined``, and a warning for each new agent of these keys whose handover is not complete."""
+    names = {agent.agent_id: agent.name for group in groups for agent in group.agents}
+    new = {agent_id for key_id in known.revisions for agent_id in find_new_agents(key_id, known, names)}
+    declined = {}
+    warnings = []
+    for agent_id, handover in sorted(handover_states.read(vault, new).items()):
+        if handover.state == DECLINED:
+            declined[agent_id] = archive_results.describe_declined(names[agent_id], handover.detail)
+            warnings.append(f"Archived keys keep their recovery groups, because {declined[agent_id]}")
+        elif handover.state == handover_states.PENDING:
+            warnings.append(archive_results.describe_pending(names[agent_id]))
+    return declined, warnings
 
 
 def _store(
@@ -336,7 +357,7 @@ def _register_signing_keys(task: ControllerTask, decisions: Iterable[Decision], 
     if archived := sorted(key_id for key_id, valid in revisions.items() if valid):
         freezes.raise_alarm(task.vault, task.log, archived)
     return [
-        f"{decision.row['key']}: the vault does not remember that this key signs, because the key could not sign a proof"
+        f"{decision.row['key']}: the vault does not remember that this key signs, because it could not sign a proof"
         for decision in signing
         if decision.key_id not in proofs
     ]

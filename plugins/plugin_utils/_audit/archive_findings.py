@@ -90,7 +90,7 @@ def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
 def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
     """Keys for which today's agents have no quorum. Frozen and damaged archives have findings of their own."""
     for key_id, found in vault.survey.keys.items():
-        if found.obstacle in (NO_QUORUM, CONDEMNED):
+        if found.obstacle in (NO_QUORUM, CONDEMNED) and not found.is_written_off:
             latest, cause = found.key.revisions[-1], explanations.explain_obstacle(found, vault.survey.roster)
             kind = finding_kinds.NOT_RECOVERABLE
             yield Finding(kind, latest.host, latest.place, key_id, cause.text, remedy=cause.remedy)

@@ -123,7 +123,10 @@ def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
 
 
 def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
-    kept = {item.key_id: key.revisions for item in incomplete if not (key := survey.keys[item.key_id].key).is_destroyed}
+    damaged = (survey.keys[item.key_id] for item in incomplete)
+    kept = {
+        each.key.key_id: each.key.revisions for each in damaged if not (each.key.is_destroyed or each.is_written_off)
+    }
     # Of a superseded revision nobody needs the old shares any more, and the agents may have decided to destroy them.
     superseded = current_revisions.find_superseded(vault, kept)
     for item in incomplete:

@@ -27,7 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
+    records,
+    retired_revisions,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow.deposit_receipt import list_lacking
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -141,11 +146,16 @@ def _remove(path: str) -> None:
 
 
 def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
-    """The keys that were archived to the group, and a warning about the others. Destroyed keys are neither."""
+    """The keys that were archived to the group, and a warning about the others.
+
+    Destroyed keys are neither, and nor are damaged ones that were written off.
+    """
     archived = [
         found.key
         for found in survey.keys.values()
-        if found.key.revisions and found.obstacle not in (DESTROYED, CONDEMNED)
+        if found.key.revisions
+        and found.obstacle not in (DESTROYED, CONDEMNED)
+        and not (found.is_written_off and found.key.missing)
     ]
     keys = [key for key in archived if _list_revisions(key, group)]
     if not keys:
@@ -178,6 +188,13 @@ def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str
         for key_id, contents in numbered.read(source, path_of, copied).items():
             objects.update({path_of(key_id, number): content for number, content in enumerate(contents, start=1)})
     frozen = {path.split("/")[1] for path in objects if path.startswith("freezes/")}
+    retired = retired_revisions.find(source, {key.key_id: key.revisions for key in keys})
+    objects.update(
+        source.read(paths.retired_revision(key_id, number) for key_id in retired for number in retired[key_id])
+    )
+    objects.update(source.read(map(paths.alarm, own)))
+    for key_id, numbers in retired.items():
+        own[key_id] = [revision for revision in own[key_id] if revision.number not in numbers]
     objects.update(source.read(path for key_id in frozen for path in source.list(f"lifts/{key_id}/")))
     intact = {stored_shares.name_plainly(path) for path in objects}.difference(*(key.missing for key in keys))
     if lost := sorted(_list_needed(own, group, statements) - intact):

@@ -16,11 +16,16 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Step
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import change_plan, retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
+    change_plan,
+    retirement,
+    revision_retiring,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_rounds import Rounds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Wanted, want
@@ -28,10 +33,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retireme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import DAMAGED, NO_QUORUM
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: When the next proof is asked for: half the time for which one counts.
@@ -46,12 +54,21 @@ class Agenda:
         plan: all that is left, in sentences.
         completions: options of handover_completion for the changes that have all their signatures.
         old_shares: set once its heirs have proven their keys; is_approved: its decision has a quorum.
+        revision_retirements: the progress with archives whose group has lost its quorum.
+        optional: the letters that need no reply.
+        incoming: the IDs of the agents whom a change is to give shares.
         codes: by digest, what the officer reads out to the agents.
+        logged_alarms: by key ID, the alarms in the event log.
         problems: what no letter can solve, each with its remedy.
         remarks: what the officer should know, and need not act on.
     """
 
+    survey: Survey
     wanted: Wanted = field(default_factory=dict)
+    optional: set[tuple[Addressee, Step]] = field(default_factory=set)
+    incoming: set[str] = field(default_factory=set)
+    revision_retirements: list[RevisionRetirement] = field(default_factory=list)
+    logged_alarms: dict[str, str] = field(default_factory=dict)
     plan: list[str] = field(default_factory=list)
     completions: list[dict] = field(default_factory=list)
     old_shares: Retirement | None = None
@@ -66,6 +83,7 @@ def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mappin
     reader = _Reader(vault, groups)
     reader.agenda.problems += [*known_heads.list_warnings(vault), *reader.list_lost()]
     is_changing = reader.add_changes()
+    reader.add_revision_retirements()
     reader.add_requests()
     reader.add_unfreezing(unfreezing.values())
     if is_changing:
@@ -79,9 +97,9 @@ def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mappin
 
 class _Reader:
     def __init__(self, vault: Vault, groups: Sequence[DesiredGroup]) -> None:
-        self.agenda = Agenda()
         self._vault, self._groups = vault, {each.group.name: each for each in groups}
         self._survey = read_survey(vault, [each.option for each in groups])
+        self.agenda = Agenda(self._survey)
         keys = [found.key for found in self._survey.keys.values()]
         for name, desired in self._groups.items():
             recorded = (group for key in keys for item in key.revisions for group in item.groups if group.name == name)
@@ -92,25 +110,33 @@ class _Reader:
             key_id: [item for item in revisions if item.number not in superseded[key_id]]
             for key_id, revisions in self._valid.items()
         }
+        self._obsolete = find_obsolete(vault, self._survey)
+        self._written_off = {key_id for key_id, found in self._survey.keys.items() if found.is_written_off}
 
     def list_lost(self) -> Iterator[str]:
         for name in (agent.name for agent in self._survey.roster.agents if agent.is_lost):
             yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
 
     def list_unrecoverable(self) -> list[str]:
-        found = (each for each in self._survey.keys.values() if each.obstacle in (NO_QUORUM, DAMAGED))
+        found = (
+            each
+            for each in self._survey.keys.values()
+            if each.needs_attention and each.obstacle in (NO_QUORUM, DAMAGED)
+        )
         causes = Counter(explanations.explain_obstacle(each, self._survey.roster).text for each in found)
         return [
             f"{count_keys(count)} NOT recoverable: {text}. See the playbook status." for text, count in causes.items()
         ]
 
     def add_changes(self) -> bool:
-        differences = change_plan.find_differences(self._groups, self._present)
+        changeable = self._list_changeable()
+        differences = change_plan.find_differences(self._groups, changeable)
         changes, problems = change_plan.plan(differences, self._survey.roster)
-        unlisted, self.agenda.remarks = change_plan.explain_unlisted(self._groups, self._present)
+        unlisted, self.agenda.remarks = change_plan.explain_unlisted(self._groups, changeable)
         self.agenda.problems += [*problems, *unlisted]
         for change in changes:
             self.agenda.plan.append(change.describe())
+            self.agenda.incoming |= change.list_incoming()
             if change.is_next and not Rounds(self._vault, change, self._valid, self.agenda.wanted).ask_next():
                 group = None if change.leaving else change.difference.group.name
                 self.agenda.completions.append({"agent": change.leaving and change.leaving.name, "group": group})
@@ -118,9 +144,35 @@ class _Reader:
         self.agenda.codes.update({step.subject_id: f"the new group {step.group}" for step in resharing})
         return bool(changes)
 
+    def _list_changeable(self) -> Sound:
+        """Return the revisions in use, without those that no quorum can hand over and that need no handover."""
+        obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
+        return {
+            key_id: [item for item in revisions if (key_id, item.sealed_key) not in obsolete]
+            for key_id, revisions in self._present.items()
+            if key_id not in self._written_off
+        }
+
+    def add_revision_retirements(self) -> None:
+        """Ask the new agents to verify their shares. Notify all old agents: one who is not really lost can object."""
+        roster = self._survey.roster
+        self.agenda.revision_retirements = revision_retirement.read(self._vault, self._obsolete, roster)
+        for found in self.agenda.revision_retirements:
+            text = revision_retiring.describe(found, roster)
+            (self.agenda.remarks if found.is_waiting else self.agenda.plan).append(text)
+            if found.decision_id is None or found.is_due:
+                continue
+            step = Step("decide", found.decision_id)
+            key_ids = self._list_targets(found.decision_id)
+            self.agenda.optional.update(want(self.agenda.wanted, agent, step, key_ids) for agent in found.unanswered)
+            self.agenda.optional -= {want(self.agenda.wanted, agent, step, key_ids) for agent in found.verifiers}
+            self.agenda.codes[found.decision_id] = f"retiring {', '.join(found.list_former_names(roster))}"
+
     def add_requests(self) -> None:
         """Their codes are not shown: anybody with a credential can store a request, so the requester must call."""
-        found = activity.read_activity(self._vault, self._survey, activity.read_events(self._vault))
+        events = activity.read_events(self._vault)
+        self.agenda.logged_alarms = alarms.find_in_events(events)
+        found = activity.read_activity(self._vault, self._survey, events)
         for row in (row for row in found.requests if row["possible"]):
             key_ids = stored_requests.read_verified(self._vault, row["id"]).key_ids
             self._add_vote(
@@ -171,14 +223,17 @@ class _Reader:
             if not one.is_lost and not (one.proof and one.is_proven and one.proof.created > since)
         }
         holders: dict[str, tuple[RecordedAgent, set[str]]] = {}
-        for key_id, revisions in self._present.items() if due else ():
+        for key_id, revisions in self._list_changeable().items() if due else ():
             for agent in (agent for agent in records.list_agents(revisions) if roster.find(agent) in due):
                 holders.setdefault(agent.agent_id, (agent, set()))[1].add(key_id)
         for agent, key_ids in holders.values():
             want(self.agenda.wanted, agent, Step("prove"), key_ids)
 
     def add_retirement(self) -> None:
-        if not (found := retirement.find(self._vault, self._valid, self._present)):
+        # No quorum can decide about these keys yet, or ever. They must not hold up the others.
+        undecidable = self._written_off.union(archive.key_id for archive in self._obsolete)
+        valid = {key_id: revisions for key_id, revisions in self._valid.items() if key_id not in undecidable}
+        if not (found := retirement.find(self._vault, valid, {key_id: self._present[key_id] for key_id in valid})):
             return
         self.agenda.plan.append(
             f"{count_keys(len(found.targets))}: the agents decide to {retirement.REASONS[found.purpose]}."

@@ -94,6 +94,11 @@ class AgentChange:
     helpers: tuple[RecordedAgent, ...] = ()
     is_next: bool = True
 
+    def list_incoming(self) -> set[str]:
+        """Return the IDs of the agents who get shares by it, and have none in the old group."""
+        new_agents = [self.receiver] if self.leaving else self.difference.desired.group.agents
+        return {agent.agent_id for agent in new_agents} - {agent.agent_id for agent in self.difference.group.agents}
+
     def describe(self) -> str:
         """All its rounds."""
         old, new, receiver = self.difference.group, self.difference.desired.group, self.receiver.name
@@ -187,7 +192,8 @@ def _explain_blocked(difference: Difference, lost: Set[str]) -> str:
         return f"{what} while the group lists {', '.join(unable)}: lost, or with a failed proof. Replace them."
     return (
         f"{what}, because too many of their agents are lost or have failed a proof. Replace lost agents in the "
-        "inventory, and run the playbook archive for keys that are still on their hosts."
+        "inventory, and run the playbook archive for keys that are still on their hosts. Write off the others with "
+        "keyops_write_off and keyops_reason."
     )
 
 

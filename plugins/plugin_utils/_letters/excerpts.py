@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -44,12 +45,15 @@ class Scope:
 Wanted = dict[tuple[Addressee, Step], Scope]
 
 
-def want(wanted: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()) -> None:
-    """Ask an agent of a record or of the inventory; the same step for more keys is one letter."""
+def want(
+    wanted: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
+) -> tuple[Addressee, Step]:
+    """Ask an agent of a record or of the inventory; one step for more keys is one letter. Return its key."""
     to = Addressee(agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate))
     scope = wanted.setdefault((to, step), Scope())
     scope.key_ids.update(key_ids)
     scope.statements.update(statements)
+    return to, step
 
 
 def read(source: Vault, to: Addressee, step: Step, scope: Scope) -> dict[str, bytes]:
@@ -61,6 +65,7 @@ def read(source: Vault, to: Addressee, step: Step, scope: Scope) -> dict[str, by
     if step.name == "approve":
         vault.read([paths.request(step.subject_id)])
     named = _read_decision(vault, step.subject_id) if step.name == "decide" else set()
+    decrypts_named = bool(named) and decisions.read(vault, step.subject_id).purpose == RETIRE_REVISION
     key_ids = sorted(scope.key_ids)
     for start in range(0, len(key_ids), _KEYS):
         valid, present = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
@@ -76,6 +81,8 @@ def read(source: Vault, to: Addressee, step: Step, scope: Scope) -> dict[str, by
             decisions.find_held(vault, valid)
             vault.read(map(paths.destroyed, destroyed_archives.find(source, valid)))
             vault.read(paths.layered_share(to.agent_id, digest) for digest in own & named)
+        if decrypts_named:  # the decision names no old share, so the letter of a lost agent has none
+            stored_shares.read(vault, [paths.share(to.agent_id, digest) for digest in own & named])
     return dict(sorted(vault.objects.items()))
 
 

@@ -7,6 +7,7 @@
 1. Replies are stored.
 2. What has all its signatures is carried out, by the entry files of the single steps.
 3. The letters that are due are written, and all others withdrawn.
+4. What other credentials cannot find out is noted in the vault: absent agents, and the state of handovers.
 
 The vault has all the state, so a killed run is repeated. In check mode, replies and new objects go to a copy in memory.
 """
@@ -46,17 +47,31 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts, replies, retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
+    armour,
+    excerpts,
+    replies,
+    retirement,
+    revision_retiring,
+    writing_off,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda import read_agenda
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Scope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import Retirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_completion
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
+    absence_recording,
+    handover_completion,
+    handover_states,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import key_destruction, share_protection
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
@@ -65,6 +80,7 @@ _OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
 _BACKUPS = "Earlier backups, deposits and letters still contain them."
+_NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
 
 
 def run(task: ControllerTask) -> dict:
@@ -76,11 +92,17 @@ def run(task: ControllerTask) -> dict:
     work = _Round(replace(task, vault=PredictedVault(task.vault, {})) if task.check_mode else task, groups)
     if directory:
         work.take_replies(os.path.join(directory, "inbox"))
+    work.take_objections()
     if not work.has_objection:
+        work.write_off()
         work.complete_changes()
         work.add_layers()
+        work.retire_revisions()
         work.retire()
-    return work.make_result(work.write_letters(directory), directory)
+    work.note_alarms()
+    letters = work.write_letters(directory)
+    work.note_agents()
+    return work.make_result(letters, directory)
 
 
 def _choose_directory(task: ControllerTask) -> str | None:
@@ -117,7 +139,8 @@ class _Round:
         self._task = task
         self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
         self._agenda = self._read()
-        self._has_new_letters = self.has_objection = False
+        self._has_new_letters = self._has_new_notes = self.has_objection = False
+        self._declines: list[tuple[Letter, str]] = []
         self._done: list[str] = []
         self._problems: list[str] = []
         self._warnings: list[str] = []
@@ -138,6 +161,7 @@ class _Round:
             used.update(reply.files)
             declines += [reply] if reply.answer.outcome == DECLINED else []
         for reply in declines:
+            self._declines.append((reply.sent.letter, reply.answer.reason))
             if objection := replies.explain_objection(self._task.vault, reply):
                 rejected.update(dict.fromkeys(reply.files, objection))
                 self.has_objection = True
@@ -162,6 +186,75 @@ class _Round:
         if answer.outcome == DONE:
             del self._agenda.wanted[to, step]
         return f"{to.name} was asked to {STEPS[step.name]}: {answer.outcome}"
+
+    def take_objections(self) -> None:
+        """Extend the wait of each retirement that an old agent has declined, by a file or through the server."""
+        if not self._agenda.revision_retirements:
+            return
+        answered = (sent for sent in mailbox.read_open(self._task.vault) if sent.state == DECLINED)
+        declines = [*self._declines, *((sent.letter, sent.answer.reason) for sent in answered if sent.answer)]
+        for letter, reason in declines:
+            for found in self._agenda.revision_retirements:
+                if revision_retiring.is_objection(found, letter):
+                    vault = self._task.vault
+                    self._done.append(
+                        revision_retiring.add_objection(vault, self._task.log, found, letter.to.name, reason)
+                    )
+                    self._agenda = self._read()
+
+    def write_off(self) -> None:
+        task = self._task
+        if task.params["write_off"]:
+            survey = self._agenda.survey
+            self._done += writing_off.write_off(
+                task.vault, task.log, survey, task.params["write_off"], task.params["reason"]
+            )
+            self._agenda = self._read()
+
+    def retire_revisions(self) -> None:
+        """Take the next step for each group that has lost its quorum."""
+        vault = self._task.vault
+        steps = len(self._done)
+        for found in self._agenda.revision_retirements:
+            if found.decision_id is None:
+                self._done.append(revision_retiring.ask(vault, self._task.log, found))
+            elif found.is_due:
+                self._destroy_revisions(found)
+            elif found.is_verified and not found.wait.is_started:
+                self._done.append(revision_retiring.start_wait(vault, self._task.log, found))
+        if len(self._done) == steps:
+            return
+        self._agenda = self._read()
+        if (
+            not self._task.check_mode
+            and not self._problems
+            and any(each.is_due for each in self._agenda.revision_retirements)
+        ):
+            self._problems.append("Old shares remain, because other records name them too. Run the playbook audit.")
+
+    def _destroy_revisions(self, found: RevisionRetirement) -> None:
+        destroyer = self._find_destroyer()
+        if destroyer is None:
+            return
+        known_heads.require_current(self._task.vault, key_destruction.read_expected_heads(self._task.params))
+        everything = (revision for each in self._agenda.survey.keys.values() for revision in each.key.revisions)
+        done = revision_retiring.destroy(self._task.vault, destroyer, self._task.log, found, everything)
+        self._done.append(f"{done} {_BACKUPS}")
+
+    def note_alarms(self) -> None:
+        """Give alarms that only the log has a note, so that letters and recovery requests show them."""
+        logged = self._agenda.logged_alarms
+        archived = {key_id: logged[key_id] for key_id in logged.keys() & self._agenda.survey.keys.keys()}
+        self._has_new_notes |= alarms.add(self._task.vault, archived)
+
+    def note_agents(self) -> None:
+        vault = self._task.vault
+        survey = self._agenda.survey
+        revisions = (revision for found in survey.keys.values() for revision in found.key.revisions)
+        groups = self._task.params["recovery_groups"]
+        self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
+        self._has_new_notes |= absence_recording.record_proofs(vault, survey.roster)
+        handover_states.record(vault, survey.roster.agent_ids, self._agenda.incoming)
 
     def complete_changes(self) -> None:
         while self._agenda.completions:
@@ -194,7 +287,7 @@ class _Round:
     def retire(self) -> None:
         while found := self._agenda.old_shares:
             if not found.decision_id:
-                decision_id, envelope = retirement.sign(found)
+                decision_id, envelope = retirement.sign(found.purpose, found.targets, retirement.REASONS[found.purpose])
                 keys = [(target.key_id, "asked for") for target in found.targets]
                 self._log(
                     found.purpose, "success", keys, f"decision {decision_id}: {retirement.REASONS[found.purpose]}"
@@ -204,14 +297,20 @@ class _Round:
                 return
             self._agenda = self._read()
 
-    def _destroy(self, found: Retirement) -> bool:
-        """Whether anything went."""
+    def _find_destroyer(self) -> Vault | None:
+        """Return the vault with the right to destroy; or report that the task has none."""
         is_server = not self._task.vault.place.startswith("sqlite ")
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
-        if vault is None or vault.place != self._task.vault.place:
-            self._problems.append(
-                "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
-            )
+        if vault is not None and vault.place == self._task.vault.place:
+            return vault
+        if _NO_DESTROYER not in self._problems:
+            self._problems.append(_NO_DESTROYER)
+        return None
+
+    def _destroy(self, found: Retirement) -> bool:
+        """Whether anything went."""
+        vault = self._find_destroyer()
+        if vault is None:
             return False
         task = self._make_task(decision_id=found.decision_id, purpose=found.purpose, certificate=None)
         result = key_destruction.run(replace(task, vault=vault))
@@ -229,7 +328,12 @@ class _Round:
             own = files.get(sent.letter_id[:12], []) if sent else []
             if sent is None or (directory and (not _is_whole(own) or sent.state == FAILED)):
                 sent, own = self._write_letter(directory, to, step, scope, sent)
-            rows[sent.letter_id] = {**sent.describe(), "files": own, "new": own != files.get(sent.letter_id[:12], [])}
+            rows[sent.letter_id] = {
+                **sent.describe(),
+                "files": own,
+                "new": own != files.get(sent.letter_id[:12], []),
+                "optional": (to, step) in self._agenda.optional,
+            }
         self._has_new_letters = mailbox.publish(vault, rows) or any(row["new"] for row in rows.values())
         for name in files.keys() - {letter_id[:12] for letter_id in rows} if not self._task.check_mode else ():
             for path in files[name]:
@@ -255,7 +359,8 @@ class _Round:
     def make_result(self, letters: list[dict], directory: str | None) -> dict:
         agenda, check_mode = self._agenda, self._task.check_mode
         problems = [*self._problems, *agenda.problems]
-        if agenda.old_shares and not (letters or problems or check_mode):
+        awaited = [row for row in letters if not row["optional"]]
+        if agenda.old_shares and not (awaited or problems or check_mode):
             problems.append("Old shares remain, but none of today's agents can approve more. See the playbook status.")
         codes = {} if check_mode else {what: spoken_code.write(digest) for digest, what in agenda.codes.items()}
         lines = [f"{'(check mode) ' if check_mode else ''}{text}" for text in self._done]
@@ -277,9 +382,9 @@ class _Round:
         if letters and directory:
             misplaced = sorted(Path(directory, "outbox").glob("*.reply*.txt"))
             lines += [f"{path} is a reply. Move it to the inbox." for path in misplaced]
-        converged = not (letters or problems or agenda.completions)
+        converged = not (awaited or problems or agenda.completions)
         lines += [*agenda.remarks, *problems, *(["The vault and the inventory agree."] if converged else [])]
-        changed = bool(self._done) or self._has_new_letters
+        changed = bool(self._done) or self._has_new_letters or self._has_new_notes
         result = {"changed": changed, "converged": converged, "results": letters, "problems": problems}
         return {**result, "codes": codes or None, "lines": list(map(show, lines)), "warnings": self._warnings}
 

@@ -158,6 +158,8 @@ def _conclude(
     """
     survey = read_survey(task.vault, task.params["recovery_groups"]) if rows else Survey()
     skipped = [row for row in rows if row["state"] == "missing"]
+    written_off = {row["key_id"]: "written off" for row in skipped if survey.keys[row["key_id"]].is_written_off}
+    skipped = [row for row in skipped if row["key_id"] not in written_off]
     missing = [row for row in skipped if not _is_archived_again(survey, row, is_old)]
     undone = {row["key_id"]: _describe(survey, row) for row in missing}
     result = key_summary.conclude(rows, "completed", undone, explain(missing) if missing else "", task.check_mode)
@@ -168,7 +170,7 @@ def _conclude(
         for row in rows
         if row["changed"] and not task.check_mode and not survey.keys[row["key_id"]].is_recoverable
     }
-    summary = [*result["summary"], *key_summary.list_keys(again)]
+    summary = [*result["summary"], *key_summary.list_keys(again), *key_summary.list_keys(written_off)]
     return {**result, "summary": summary, "warnings": key_summary.list_keys(blocked)}
 
 

@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, owners_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Keys without a sound record that are named when an owner's history is asked for.
@@ -73,6 +73,16 @@ def run(task: ControllerTask) -> dict:
             key_ids, warnings = choose_keys(
                 task.params["key_owner"], history, known.frozen, _find_destroyed(task.vault, history.revisions)
             )
+            written_off = write_offs.read(
+                task.vault, {key_id: records.list_valid(history.revisions[key_id]) for key_id in key_ids}
+            )
+            # If all are written off, the requester knows of agents that the operator did not.
+            if len(written_off) < len(key_ids):
+                key_ids = [key_id for key_id in key_ids if key_id not in written_off]
+                warnings += [
+                    f"key {key_id} is written off ({reason}), and is requested only by its key ID"
+                    for key_id, reason in written_off.items()
+                ]
         items = [{"key_id": key_id, "key": None, "pin": None} for key_id in key_ids]
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
     if not key_ids:

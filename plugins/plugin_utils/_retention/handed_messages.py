@@ -10,7 +10,7 @@ without shares, which stay (handovers.py).
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import retired_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -41,7 +42,29 @@ class Handed:
 
 
 def read(vault: Vault, with_layer: bool) -> dict[str, Handed]:
-    """Each such statement by its path; ``with_layer`` adds those whose shares have the layer."""
+    """Each such statement by its path; ``with_layer`` adds those whose shares have the layer.
+
+    The places of retired revisions are left out, because nobody needs their shares.
+    """
+    handed = _read_all(vault, with_layer)
+    retired = retired_revisions.find_marked(vault, {seat[:2] for each in handed.values() for seat in each.seats})
+    remaining = {}
+    for path, each in handed.items():
+        if seats := frozenset(seat for seat in each.seats if seat[:2] not in retired):
+            remaining[path] = Handed(seats, each.copies)
+    return remaining
+
+
+def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
+    """Return the paths of the statements whose shares all belong to these revisions, or to retired ones."""
+    numbers = {(revision.key_id, revision.number) for revision in retiring}
+    handed = {path: {seat[:2] for seat in each.seats} for path, each in _read_all(vault, with_layer=True).items()}
+    concerned = {path: revisions - numbers for path, revisions in handed.items() if revisions & numbers}
+    retired = retired_revisions.find_marked(vault, set[tuple[str, int]]().union(*concerned.values()))
+    return [path for path, others in concerned.items() if others <= retired]
+
+
+def _read_all(vault: Vault, with_layer: bool) -> dict[str, Handed]:
     handed: dict[str, Handed] = {}
     for path, envelope in (item for folder in _FOLDERS for item in paging.walk_objects(vault, folder)):
         with contextlib.suppress(FormatError):  # it hands nothing over

@@ -52,7 +52,7 @@ def run(task: ControllerTask) -> dict:
         raise OptionError(
             f"decision_id: the purpose of this decision is {decision.purpose}, but the option purpose is {purpose}"
         )
-    _require_current(task)
+    known_heads.require_current(task.vault, read_expected_heads(task.params))  # it may lack a later hold
     pages = _choose_targets(task.vault, decision_id, decision)
     path = task.params["certificate"]
     signing_key = _prepare_certificate(task.params) if path and purpose == "destroy" else None
@@ -89,11 +89,9 @@ def _destroy_old_shares(task: ControllerTask, decision_id: str, decision: Decisi
     return shares.make_result()
 
 
-def _require_current(task: ControllerTask) -> None:
-    """Raise VaultRolledBack if the vault may lack a later hold."""
-    expected = task.params["expected_heads"]
-    heads = [Head(item["number"], check_id(item["digest"], "expected_heads")) for item in expected]
-    known_heads.require_current(task.vault, heads)
+def read_expected_heads(params: Mapping[str, Any]) -> list[Head]:
+    """Return the option ``expected_heads``."""
+    return [Head(item["number"], check_id(item["digest"], "expected_heads")) for item in params["expected_heads"]]
 
 
 def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[list[Target]]:

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FORMAT = "keyops-alarm/1"
@@ -43,6 +44,11 @@ def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
         note = notes.load(content, _FORMAT, ("key_id", "reason"))
         reasons[names[path]] = show(note["reason"]) if note else "the note of its alarm is damaged"
     return reasons
+
+
+def read_all(vault: Vault) -> dict[str, str]:
+    """Return the reasons of all alarms. On a server, this needs the duty auditor or migrator."""
+    return read(vault, (path.rpartition("/")[2] for path in paging.walk_paths(vault, paths.alarm(""))))
 
 
 def find_in_events(events: Iterable[Event]) -> dict[str, str]:

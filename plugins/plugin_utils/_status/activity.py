@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
     request_statement,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    RETIRE_REVISION,
     SHARE_PURPOSES,
     Decision,
 )
@@ -70,13 +71,13 @@ class Activity:
 
 
 def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
-    """The events of ``ACTIONS``; with key IDs, all events."""
+    """The events of ``ACTIONS``, and the alarms; with key IDs, all events."""
     # Members are sorted, so an unsigned event begins with its action. Parsing the others would double the time.
     beginnings = (b'{"payload":', *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
     wanted = (
         content
         for dummy, content in paging.walk_objects(vault, "events/", _PAGE)
-        if key_ids or content.startswith(beginnings)
+        if key_ids or content.startswith(beginnings) or b'"outcome":"alarm"' in content
     )
     return list(event_statement.parse_all(wanted))
 
@@ -99,7 +100,7 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
                     requests += _describe_request(vault, survey, name, request, done.get(name, {}))
             elif content.startswith(b'{"payload":'):  # the others are pages of targets
                 decision = decision_statement.verify(content, name)
-                if decision.expires > now:
+                if decision.expires > now and decision.purpose != RETIRE_REVISION:  # see revision_retirement.py
                     decided += _describe_decision(vault, survey, name, decision, done.get(name, {}))
         except (FormatError, RecoveryError, ObjectNotFound):
             invalid.append(path)
@@ -148,7 +149,7 @@ def _describe_drill(request: RecoveryRequest, completed: str) -> dict:
 
 def _list_remaining(survey: Survey, key_ids: Iterable[str], done: Collection[str]) -> list[Recoverability]:
     known = (survey.keys[key_id] for key_id in key_ids if key_id in survey.keys and key_id not in done)
-    return [found for found in known if not found.key.is_destroyed and not found.key.condemned_by]
+    return [found for found in known if not (found.key.is_destroyed or found.key.condemned_by or found.is_written_off)]
 
 
 def _describe_request(

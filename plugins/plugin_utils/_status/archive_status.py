@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile
@@ -45,11 +45,12 @@ def run(task: ControllerTask) -> dict:
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
     task.log.remember_head(event_log.read_head(task.vault))
-    rows = _describe_matches(matches, survey, hosts, events)
+    alarms = status_data.read_alarms(task.vault, survey, events) if matches or dest else {}
+    rows = _describe_matches(matches, survey, hosts, events, alarms)
     if dest:
-        everything = (key_lookup.describe_key(found, survey.roster, hosts) for found in survey.keys.values())
+        everything = (key_lookup.describe_key(found, survey.roster, hosts, alarms) for found in survey.keys.values())
         _write(os.path.abspath(dest), {**status, "keys": rows or list(everything)}, task.check_mode)
-    lost = sum(not (found.is_recoverable or found.key.is_destroyed) for found in matches or survey.keys.values())
+    lost = sum(found.needs_attention for found in matches or survey.keys.values())
     return {
         "changed": bool(dest),
         "not_recoverable": lost,
@@ -60,12 +61,16 @@ def run(task: ControllerTask) -> dict:
 
 
 def _describe_matches(
-    matches: Sequence[Recoverability], survey: Survey, hosts: frozenset[str], events: Sequence[Event]
+    matches: Sequence[Recoverability],
+    survey: Survey,
+    hosts: frozenset[str],
+    events: Sequence[Event],
+    alarms: Mapping[str, str],
 ) -> list[dict]:
     histories = key_lookup.list_histories((found.key.key_id for found in matches), events)
     return [
         {
-            **key_lookup.describe_key(found, survey.roster, hosts),
+            **key_lookup.describe_key(found, survey.roster, hosts, alarms),
             "certificates": key_lookup.describe_certificates(found.key),
             "history": histories[found.key.key_id],
         }

@@ -41,6 +41,7 @@ class ArchivedKey:
         holds: reasons of the holds that are in force.
         condemned_by: the decision by which its destruction has begun, if that is not finished.
         new_host: the host that has it now, if that of its records was renamed.
+        write_off: the reason of its write-off, which counts only while it is not recoverable.
     """
 
     key_id: str
@@ -51,6 +52,7 @@ class ArchivedKey:
     is_destroyed: bool = False
     condemned_by: str | None = None
     new_host: str | None = None
+    write_off: str | None = None
 
     def is_without_host(self, hosts: Collection[str]) -> bool:
         """Whether it is still archived, and from none of these hosts."""
@@ -67,6 +69,7 @@ class Route:
         holders: today's agents who can approve.
         proven: those of them with a current proof.
         former: names of agents who are no longer in the inventory, and whose shares are in the vault.
+        reachable: those of ``former`` who are not reported lost, and so could still hand their shares over.
         stored: number of the group's shares in the vault.
     """
 
@@ -75,12 +78,18 @@ class Route:
     holders: tuple[Agent, ...]
     proven: tuple[Agent, ...]
     former: tuple[str, ...]
+    reachable: tuple[str, ...]
     stored: int
 
     @property
     def margin(self) -> int:
         """How many more agents can be lost; negative if there is no quorum."""
         return len(self.holders) - self.group.threshold
+
+    @property
+    def can_reach_quorum(self) -> bool:
+        """Return whether today's agents have a quorum, or would have one after a handover."""
+        return self.margin + len(self.reachable) >= 0
 
     @property
     def risks(self) -> tuple[str, ...]:
@@ -112,9 +121,14 @@ class Recoverability:
         return self.obstacle is None
 
     @property
+    def is_written_off(self) -> bool:
+        """Return whether it is not recoverable, and an operator has accepted that."""
+        return self.key.write_off is not None and self.obstacle in (NO_QUORUM, DAMAGED, FROZEN)
+
+    @property
     def needs_attention(self) -> bool:
         """Return whether it should be recoverable and is not."""
-        return not self.is_recoverable and not self.key.is_destroyed
+        return not (self.is_recoverable or self.key.is_destroyed or self.is_written_off)
 
     @property
     def risks(self) -> tuple[str, ...]:
@@ -140,6 +154,13 @@ def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -
     return Recoverability(key, _find_obstacle(key, routes, usable), tuple(usable), tuple(sorted(former)), states)
 
 
+def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:
+    """Return whether neither unfreezing nor a handover could make an archived key recoverable."""
+    if key.is_destroyed or key.condemned_by:
+        return False
+    return not any(route.can_reach_quorum for route in _list_routes(key, roster))
+
+
 def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
     for revision in key.revisions:
         if paths.sealed_key(revision.sealed_key) in key.missing:
@@ -149,13 +170,15 @@ def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
             # By signing key: one person has one vote.
             able = {found.signer_id: found for agent in stored if (found := roster.find(agent)) and found.can_approve}
             proven = tuple(agent for agent in able.values() if agent.is_proven)
-            former = tuple(agent.name for agent in stored if agent.agent_id not in roster.agent_ids)
-            yield Route(revision, group, tuple(able.values()), proven, former, len(stored))
+            departed = [agent for agent in stored if agent.agent_id not in roster.agent_ids]
+            former = tuple(agent.name for agent in departed)
+            reachable = tuple(agent.name for agent in departed if not roster.is_lost(group.name, agent))
+            yield Route(revision, group, tuple(able.values()), proven, former, reachable, len(stored))
 
 
 def _rank(route: Route) -> tuple[int, ...]:
     is_whole = route.stored >= route.group.threshold
-    return route.margin >= 0, is_whole, -len(route.risks), route.margin, route.revision.number
+    return route.margin >= 0, is_whole, route.can_reach_quorum, -len(route.risks), route.margin, route.revision.number
 
 
 def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[Route]) -> str | None:

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 )
 
 _REARCHIVE = "For keys that are still on their hosts, run the playbook archive."
+_WRITE_OFF = "Write off the others: run the playbook agents with keyops_write_off and keyops_reason."
 _DEPOSIT_STATES = {
     assessment.UNUSABLE: "that today's escrow agents cannot decrypt",
     assessment.OUTDATED: "changed since",
@@ -28,11 +29,15 @@ _DEPOSIT_STATES = {
 
 
 class Cause(NamedTuple):
-    """Why a key is not recoverable, and the next step; ``leaving`` are the former agents whose handover would do."""
+    """Why a key is not recoverable, and the next step; ``leaving`` are the former agents whose handover would do.
+
+    ``is_final`` means that only a backup or a copy on a host can help.
+    """
 
     text: str
     remedy: str
     leaving: tuple[str, ...] = ()
+    is_final: bool = False
 
 
 def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
@@ -44,7 +49,12 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
         return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if found.obstacle == assessment.DAMAGED:
         what = "the sealed key or too many shares are missing or damaged" if found.key.revisions else "no valid record"
-        return Cause(what, f"Restore the vault from a backup. {_REARCHIVE}")
+        return Cause(what, f"Restore the vault from a backup. {_REARCHIVE} {_WRITE_OFF}", is_final=True)
+    if found.key.freeze and assessment.is_beyond_recovery(found.key, roster):
+        remedy = (
+            "Nobody can unfreeze it. Write it off: run the playbook agents with keyops_write_off and keyops_reason."
+        )
+        return Cause(f"frozen: {found.key.freeze.reason}; and too few of its agents remain", remedy)
     if found.key.freeze:
         remedy = (
             "If the evidence is wrong, run the playbook agents with keyops_unfreeze. Otherwise destroy it (decide)."
@@ -53,18 +63,23 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
     route = found.routes[0]
     absent: dict[str, list[str]] = {}
     for agent in route.group.agents:
-        if reason := _explain_absence(agent, found.key, roster):
+        if reason := _explain_absence(route.group.name, agent, found.key, roster):
             absent.setdefault(reason, []).append(agent.name)
     text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
     reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in absent.items())
-    if route.margin + len(route.former) >= 0:
-        return Cause(f"{text} ({reasons})", f"{explain_handover(route.former)} {_REARCHIVE}", route.former)
-    remedy = "Have the missing agents restore their keys and prove them. If they cannot, enrol new agents."
-    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE}")
+    if route.can_reach_quorum:
+        return Cause(f"{text} ({reasons})", f"{explain_handover(route.reachable)} {_REARCHIVE}", route.reachable)
+    remedy = (
+        "Have the missing agents restore their keys and prove them. If they cannot, enrol new agents, and replace any "
+        "lost ones that the inventory still lists."
+    )
+    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE} {_WRITE_OFF}", is_final=True)
 
 
-def _explain_absence(recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
+def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
     agent = roster.find(recorded)
+    if agent is None and roster.is_lost(group_name, recorded):
+        return "lost"
     if agent is None:
         is_renewed = any(other.name == recorded.name for other in roster.agents)
         return "in the inventory with other keys" if is_renewed else "not in the inventory"

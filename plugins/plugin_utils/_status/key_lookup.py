@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 import unicodedata
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -93,8 +93,8 @@ def _describe_certificate(der: bytes) -> dict:
     return {**row, **facts, "expires": times.write_time(read_not_after(der))}
 
 
-def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str]) -> dict:
-    """The row of one key; its agents are those of the best route."""
+def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> dict:
+    """The row of one key; its agents are those of the best route. ``alarms`` has reasons by key ID."""
     key, route = found.key, next(iter(found.routes), None)
     latest = key.revisions[-1] if key.revisions else None
     return {
@@ -103,6 +103,8 @@ def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str]) 
         "host": key.new_host or getattr(latest, "host", None),
         "recoverable": found.is_recoverable,
         "obstacle": found.obstacle,
+        "written_off": key.write_off if found.is_written_off else None,
+        "alarm": alarms.get(key.key_id),
         "risks": list(found.risks),
         "causes": list_causes(found, roster),
         "group": route.group.name if route else None,

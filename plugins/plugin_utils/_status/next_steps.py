@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
@@ -22,11 +22,22 @@ _RENEWAL = datetime.timedelta(days=30)
 _Step = tuple[str, ...]
 
 
-def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> list[dict]:
-    """``text`` and ``command`` of each step. Words in capitals in a command are for the user to replace."""
+def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[dict]:
+    """``text`` and ``command`` of each step. Words in capitals in a command are for the user to replace.
+
+    Args:
+        waiting: the IDs of the keys whose former quorum is retired after a waiting period.
+    """
     if status["stale"]:  # any other advice would rest on what may be missing
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
-    steps = [*_for_keys(survey), *_for_approvals(status), *_for_agents(status), *_for_deposits(status)]
+    steps = [
+        *_for_keys(survey),
+        *_for_alarms(status),
+        *_for_former_quorums(status, survey, waiting),
+        *_for_approvals(status),
+        *_for_agents(status),
+        *_for_deposits(status),
+    ]
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(("Test a complete recovery with the real agents.", "drill", "keyops_host=HOST"))
     return [
@@ -36,17 +47,55 @@ def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str]) -> lis
 
 
 def _for_keys(survey: Survey) -> Iterator[_Step]:
-    former: set[str] = set()
+    leaving: set[str] = set()
+    lost: set[str] = set()
     named: set[str] = set()
     for found in survey.keys.values():
         if found.is_recoverable:
-            former.update(found.routes[0].former)
-        elif not found.key.is_destroyed:
+            leaving.update(found.routes[0].reachable)
+            lost.update(set(found.routes[0].former) - set(found.routes[0].reachable))
+        elif found.needs_attention:
             cause = explanations.explain_obstacle(found, survey.roster)
             named.update(cause.leaving)
-            yield (cause.remedy, *(["agents"] if cause.leaving else ()))
-    if former - named:
-        yield explanations.explain_handover(sorted(former - named)), "agents"
+            yield (cause.remedy, "agents") if cause.leaving else (cause.remedy,)
+            if cause.is_final:
+                yield "Archive the keys that are still on their hosts again.", "archive"
+                variables = ("keyops_write_off=KEY_ID", "keyops_reason=REASON")
+                yield (
+                    "Write off each key that is lost for good. An owner or a host selects all of theirs.",
+                    "agents",
+                    *variables,
+                )
+    if leaving - named:
+        yield explanations.explain_handover(sorted(leaving - named)), "agents"
+    if lost:
+        yield f"Have the other agents restore the shares of {', '.join(sorted(lost))} for the successors.", "agents"
+
+
+def _for_alarms(status: Mapping) -> Iterator[_Step]:
+    if status["alarms"]:
+        yield (
+            "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
+            "archive (docs/reference/retention.md).",
+        )
+
+
+def _for_former_quorums(status: Mapping, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
+    """Recommend the playbook agents only where it can remove a former quorum now."""
+    for row in status["retirements"]:
+        if row["not_before"]:
+            names = ", ".join(row["former_agents"])
+            yield (
+                f"After {row['not_before']}, run the playbook agents to retire {names}. Keep them in lost until then.",
+            )
+        else:
+            yield "Retire the former agents.", "agents"
+    for key_id, found in survey.keys.items():
+        if not found.former_quorum or not found.is_recoverable or key_id in waiting:
+            continue
+        groups = {route.group.name for route in found.routes if len(route.former) >= route.group.threshold}
+        if groups & survey.roster.group_names:
+            yield "Retire the former agents.", "agents"
 
 
 def _for_approvals(status: Mapping) -> Iterator[_Step]:
@@ -87,8 +136,8 @@ def _for_agents(status: Mapping) -> Iterator[_Step]:
         yield f"Have {', '.join(due)} prove that their keys work.", "agents"
     if expiring := [row["name"] for row in agents if row["expires"] <= soon and row["state"] != "lost"]:
         yield (f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml.",)
-    if status["letters"] or status["former_agents"]:
-        yield "Collect the agents' replies." if status["letters"] else "Retire the former agents.", "agents"
+    if any(not row["optional"] for row in status["letters"]):
+        yield "Collect the agents' replies.", "agents"
 
 
 def _for_deposits(status: Mapping) -> Iterator[_Step]:

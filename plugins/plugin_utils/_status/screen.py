@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
@@ -28,6 +29,9 @@ def list_sections(status: Mapping) -> list[Section]:
     """The summary of a vault."""
     counts, drill = status["counts"], status["drill"]
     keys = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
+    for name in ("written_off", "destroyed"):
+        if counts.get(name):
+            keys += f", {counts[name]} {name.replace('_', ' ')}"
     agents = sorted(status["agents"], key=lambda row: ("lost", "failed", "unproven", "proven").index(row["state"]))
     letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
     steps = [
@@ -35,11 +39,14 @@ def list_sections(status: Mapping) -> list[Section]:
     ]
     sections = {
         "Vault": [status["vault"], status["stale"]],
-        "Archived keys": [keys + (f", {counts['destroyed']} destroyed" if counts["destroyed"] else "")],
+        "Archived keys": [keys],
         "NOT RECOVERABLE": _write_tally(status["not_recoverable"], "{keys}: {text}: {examples}"),
+        "ALARMS": _write_tally(status.get("alarms", ()), "evidence of signing for {examples}: {text}"),
+        "Written off": _write_tally(status.get("written_off", ()), "{keys}: {text}: {examples}"),
         "At risk": _write_tally(status["at_risk"], "{keys}: {text}"),
         "Without a host": _write_tally(status["without_host"], "{keys}: {examples}"),
         "Former agents": _write_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
+        "Old revisions": _cut([_write_retirement(row) for row in status.get("retirements", ())]),
         "Agents": _cut([_write_agent(row, status["time"]) for row in agents], _AGENTS),
         "Requests": _cut([_write_open(row, f"for {row['host']}") for row in status["requests"]]) or ["none open"],
         "Decisions": _cut([_write_open(row, f"to {row['purpose']}") for row in status["decisions"]]) or ["none open"],
@@ -76,6 +83,8 @@ def _describe_key(row: Mapping) -> list[Section]:
         "Key": [row["key_id"], row["host"] and "{algorithm}, {usage}, of {key_owner}".format(**row)],
         "Location": [row["host"] and f"{row['host']}:{row['place']}{gone}"],
         "State": [state, *row["causes"]],
+        "Written off": [row["written_off"]],
+        "ALARM": [row["alarm"] and f"evidence of signing: {row['alarm']}"],
         "Agents": [row["group"] and f"{row['threshold']} needed of {row['group']}: {', '.join(holders) or 'nobody'}"],
         "Former agents": [row["former_quorum"] and f"{', '.join(row['former_quorum'])} still form a quorum"],
         "Holds": row["holds"],
@@ -133,6 +142,13 @@ def _write_open(row: Mapping, what: str) -> str:
     approved = f"approved by {', '.join(row['approved'])}; " if row["approved"] else ""
     keys = count_keys(row["key_count"]) + (f", {row['held']} held since" if row.get("held") else "")
     return f"{row['id'][:8]} {what}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
+
+
+def _write_retirement(row: Mapping[str, Any]) -> str:
+    when = f"after {row['not_before']}" if row["not_before"] else "by the playbook agents"
+    objection = f"; OBJECTION by {row['objection']}" if row["objection"] else ""
+    names = ", ".join(row["former_agents"])
+    return f"{count_keys(row['key_count'])}: the revision of {names} is to be retired {when}{objection}"
 
 
 def _write_deposit(row: Mapping) -> str:

@@ -14,6 +14,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, next_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.activity import Activity, read_activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
@@ -23,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
     UNUSABLE,
     Recoverability,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 FORMAT = "keyops-status/1"
@@ -44,7 +47,10 @@ def read_status(
     activity = read_activity(vault, survey, events)
     kept = [found for found in survey.keys.values() if not found.key.is_destroyed]
     shares = Counter(agent_id for found in kept for agent_id in _list_holders(found))
-    hostless = [found for found in kept if found.key.is_without_host(hosts)]
+    hostless = [found for found in kept if found.key.is_without_host(hosts) and not found.is_written_off]
+    retirements = revision_retirement.read(vault, find_obsolete(vault, survey), survey.roster)
+    waiting = [each for each in retirements if each.is_waiting]
+    alarmed = read_alarms(vault, survey, events)
     status = {
         "format": FORMAT,
         "time": times.write_time(times.now()),
@@ -52,8 +58,10 @@ def read_status(
         "stale": _explain_stale(vault),
         "counts": _count(kept, len(survey.keys)),
         "not_recoverable": _tally(
-            (text, found) for found in kept if found.obstacle for text in list_causes(found, survey.roster)
+            (text, found) for found in kept if found.needs_attention for text in list_causes(found, survey.roster)
         ),
+        "written_off": _tally((str(found.key.write_off), found) for found in kept if found.is_written_off),
+        "alarms": _tally((reason, survey.keys[key_id]) for key_id, reason in alarmed.items()),
         "at_risk": _tally((text, found) for found in kept if found.risks for text in list_causes(found, survey.roster)),
         "without_host": _tally((found.key.revisions[-1].host, found) for found in hostless),
         "former_agents": _tally((", ".join(found.former_quorum), found) for found in kept if found.former_quorum),
@@ -62,12 +70,43 @@ def read_status(
         "agents": [_describe_agent(agent, shares[agent.agent_id]) for agent in survey.roster.agents],
         "requests": activity.requests,
         "decisions": activity.decisions,
-        "letters": [sent.describe() for sent in mailbox.read_open(vault)],
+        "retirements": [_describe_retirement(each, survey.roster) for each in retirements],
+        "letters": _describe_letters(vault, waiting),
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
         "problems": [*survey.roster.problems, *_describe_invalid(survey, activity)],
     }
-    return {**status, "next": next_steps.list_steps(status, survey, inventory)}
+    waiting_keys = {key_id for each in waiting for key_id in each.key_ids}
+    return {**status, "next": next_steps.list_steps(status, survey, inventory, waiting_keys)}
+
+
+def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[str, str]:
+    """Return the reason of the alarm of each key that has one and is still archived."""
+    reasons = {**alarms.find_in_events(events), **alarms.read_all(vault)}
+    return {
+        key_id: reason
+        for key_id, reason in reasons.items()
+        if key_id in survey.keys and not survey.keys[key_id].key.is_destroyed
+    }
+
+
+def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> dict[str, object]:
+    end = retirement.wait.end if retirement.is_waiting else None
+    return {
+        "id": retirement.decision_id,
+        "key_count": len(retirement.key_ids),
+        "former_agents": retirement.list_former_names(roster),
+        "not_before": times.write_time(end) if end else None,
+        "objection": retirement.wait.objection,
+    }
+
+
+def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[dict[str, object]]:
+    decision_ids = {each.decision_id for each in waiting}
+    return [
+        {**sent.describe(), "optional": sent.letter.step.subject_id in decision_ids}
+        for sent in mailbox.read_open(vault)
+    ]
 
 
 def list_causes(found: Recoverability, roster: Roster) -> list[str]:
@@ -92,7 +131,8 @@ def _count(kept: Sequence[Recoverability], total: int) -> dict[str, int]:
     return {
         "recoverable": recoverable,
         "at_risk": sum(bool(found.risks) for found in kept),
-        "not_recoverable": len(kept) - recoverable,
+        "not_recoverable": sum(found.needs_attention for found in kept),
+        "written_off": sum(found.is_written_off for found in kept),
         "destroyed": total - len(kept),
     }
 

@@ -11,10 +11,11 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
     destroyed_archives,
     freezes,
     places,
@@ -23,7 +24,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import obsolete_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import ObsoleteArchive
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
+    CONDEMNED,
+    DESTROYED,
     ArchivedKey,
     Recoverability,
     assess,
@@ -74,6 +80,22 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping], hosts: Collect
     return Survey(assessed, roster, received, reader.invalid, reader.hidden)
 
 
+def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
+    """Return the archives whose group has lost its quorum, of keys that have been archived again."""
+    valid = {}
+    for key_id, found in survey.keys.items():
+        revisions = found.key.revisions
+        is_archived_again = any(revision.sealed_key != revisions[0].sealed_key for revision in revisions[1:])
+        if is_archived_again and found.obstacle not in (DESTROYED, CONDEMNED):
+            valid[key_id] = revisions
+    superseded = current_revisions.find_superseded(vault, valid)
+    archives: list[ObsoleteArchive] = []
+    for key_id, revisions in valid.items():
+        in_use = [revision for revision in revisions if revision.number not in superseded[key_id]]
+        archives += obsolete_archives.find(revisions, in_use, survey.keys[key_id].key.missing, survey.roster)
+    return archives
+
+
 def read_keys(vault: Vault, key_ids: Collection[str]) -> dict[str, ArchivedKey]:
     """Read what ``assess`` needs about a few keys, at a cost that does not depend on the size of the vault."""
     walked = records.walk(vault, key_ids)
@@ -89,6 +111,7 @@ class _Reader:
         self._frozen = self._list_keys("freezes/")
         self._held = self._list_keys("holds/")
         self._marked = self._list_keys("destroyed/")
+        self._written_off = self._list_keys(paths.WRITE_OFFS)
         self.invalid: list[records.RecordProblem] = []
         self.hidden: list[records.RecordProblem] = []
 
@@ -97,7 +120,9 @@ class _Reader:
         if not self._lists_prefixes:
             return frozenset
         try:
-            return frozenset(path.split("/")[1] for path in self._vault.list(prefix)).intersection
+            return frozenset(
+                path.removeprefix(prefix).partition("/")[0] for path in self._vault.list(prefix)
+            ).intersection
         except VaultForbidden:
             return frozenset
 
@@ -124,6 +149,7 @@ class _Reader:
         held = self._find_held(self._held(walked))
         destroyed = destroyed_archives.find(self._vault, self._marked(walked))
         condemned = decisions.find_condemned(self._vault, set(self._marked(walked)) - destroyed)
+        written_off = write_offs.read(self._vault, {key_id: valid[key_id] for key_id in self._written_off(walked)})
         for key_id in walked:
             yield ArchivedKey(
                 key_id,
@@ -133,6 +159,7 @@ class _Reader:
                 holds=tuple(held.get(key_id, ())),
                 is_destroyed=key_id in destroyed,
                 condemned_by=condemned.get(key_id),
+                write_off=written_off.get(key_id),
             )
 
     def _find_held(self, key_ids: Collection[str]) -> Mapping[str, list[str]]:

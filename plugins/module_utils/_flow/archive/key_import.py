@@ -38,9 +38,9 @@ _AT_ONCE = 16
 
 
 def run(task: HostTask) -> FlowResult:
-    """Relay of ``facts``, ``seal`` and ``prove``, in addition to key_archive's: ``{"state": digest, "groups": [group]}``.
+    """Relay of ``facts``, ``seal`` and ``prove``, besides key_archive's: ``{"state": digest, "groups": [group]}``.
 
-    For the last two, ``"lines"`` are those of the files from which keys are taken: another copy may be damaged.
+    For the last two, ``"lines"`` are those of the files to take keys from: another copy may be damaged.
     """
     if task.step not in ("plan", "facts", "seal", "prove"):
         return key_archive.run(task)

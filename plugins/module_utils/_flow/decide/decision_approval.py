@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent approves a decision about archived keys: on its own machine. No share is opened.
+"""An agent approves a decision about archived keys: on its own machine. No share leaves it.
 
 1. The decision has the ID that the agent got out of band, its requester signed it, and its time is not over.
 2. The requester is not this agent.
@@ -10,6 +10,8 @@
 
 Step ``check``, for the purpose ``protect``, comes before: the agent's ML-KEM key takes the post-quantum layer off each
 of its shares, and inside is the share that the record names. So the one without the layer can go.
+
+Step ``decrypt``, for the purpose ``retire_revision``, also comes before: the agent decrypts each of their new shares.
 """
 
 from __future__ import annotations
@@ -18,8 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
     OptionError,
     RequesterApproves,
+    ShareMismatch,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys_of_agent, personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.prove.agent_proof import open_own_shares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
@@ -39,6 +43,8 @@ def run(task: HostTask) -> FlowResult:
     """
     if task.step == "check":
         return _check_layers(task)
+    if task.step == "decrypt":
+        return _decrypt_new_shares(task)
     params, relay = task.params, task.relay
     decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
     decision_statement.require_open(decision)
@@ -76,3 +82,23 @@ def _check_layers(task: HostTask) -> FlowResult:
     for digest, text in task.relay["shares"].items():
         post_quantum_layer_open.remove_layer(canonical.decode(text), key, digest)
     return FlowResult(False, [])
+
+
+def _decrypt_new_shares(task: HostTask) -> FlowResult:
+    """Relay in: ``{"keys": {key ID: {"records", "shares"}}}``, as for agent_proof; out: ``{"agent_id"}``.
+
+    Raises:
+        OptionError: the task names no encryption key.
+        ShareMismatch: a share cannot be decrypted, or does not match its record.
+    """
+    if task.params["encryption_key"] is None:
+        raise OptionError("encryption_key: is missing; this decision requires you to decrypt your new shares first")
+    with keys_of_agent.opened(task.params) as keys:
+        rows = [row for key_id, relayed in task.relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
+    failed = [row for row in rows if row["problem"]]
+    if failed:
+        raise ShareMismatch(
+            f"{len(failed)} of your new shares cannot be decrypted, so nothing was signed. The first is of the key "
+            f"{failed[0]['key_id'][:16]}...: {failed[0]['problem']}. Tell the officer"
+        )
+    return FlowResult(False, rows, relay={"agent_id": keys.agent_id})

@@ -34,7 +34,7 @@ def run(task: HostTask) -> FlowResult:
         if keys.agent_id not in relay["challenges"]:
             raise AgentUnknown(f"no record names the agent {keys.name!r} with this encryption key ({keys.agent_id})")
         answer = possession.answer_challenge(keys.encryption_key, keys.agent_id, relay["challenges"][keys.agent_id])
-        results = [row for key_id, relayed in relay["keys"].items() for row in _open_all(key_id, relayed, keys)]
+        results = [row for key_id, relayed in relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
         if keys.signer_id not in relay["signers"][keys.agent_id]:
             raise AgentUnknown(f"signing_key: the records name another signing key for the agent {keys.name!r}")
         failed = sum(row["problem"] is not None for row in results)
@@ -65,7 +65,8 @@ def _sign_failure(task: HostTask) -> FlowResult:
     return FlowResult(bool(signed), [], relay=signed)
 
 
-def _open_all(key_id: str, relayed: dict, keys: release.AgentKeys) -> list[dict]:
+def open_own_shares(key_id: str, relayed: dict, keys: release.AgentKeys) -> list[dict]:
+    """Decrypt the agent's shares in the relayed revisions, and return a row with any problem for each."""
     messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
     rows = []
     for text in relayed["records"]:

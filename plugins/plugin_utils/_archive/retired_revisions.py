@@ -1,0 +1,79 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revisions that were retired because their group had lost its quorum (_retention/revision_retirement.py).
+
+A retired revision has no say in decisions, so a forged mark must not retire one. It counts as retired only if it is
+marked and no group of it has enough shares left. Only the duty destroyer can bring that about.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_FORMAT = "keyops-retired-revision/1"
+
+
+def mark(vault: Vault, revisions: Iterable[Record], decision_id: str) -> None:
+    """Mark revisions whose shares were destroyed."""
+    objects = {}
+    for revision in revisions:
+        content = notes.dump(_FORMAT, key_id=revision.key_id, sealed_key=revision.sealed_key, decision_id=decision_id)
+        objects[paths.retired_revision(revision.key_id, revision.number)] = content
+    vault.create(objects)
+
+
+def find_marked(vault: Vault, revisions: Iterable[tuple[str, int]]) -> set[tuple[str, int]]:
+    """Return the pairs of key ID and revision number that are marked."""
+    names = {paths.retired_revision(key_id, number): (key_id, number) for key_id, number in revisions}
+    if not names:
+        return set()
+    try:
+        # Read, and not only looked up, so that letters carry the marks.
+        return {names[path] for path in vault.read(names)}
+    except VaultForbidden:  # the policies of the first release do not cover the marks
+        return set()
+
+
+def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, frozenset[int]]:
+    """Return the numbers of the retired revisions, by the IDs of the keys that have any."""
+    candidates = {}
+    for key_id, revisions in valid.items():
+        for revision in revisions if len(revisions) > 1 else ():
+            if any(other.sealed_key != revision.sealed_key for other in revisions):
+                candidates[key_id, revision.number] = revision
+    marked = [candidates[pair] for pair in find_marked(vault, candidates)]
+    stored = _find_stored_shares(vault, marked)
+    retired: dict[str, frozenset[int]] = {}
+    for revision in marked:
+        if not _has_enough_shares(revision, stored):
+            retired[revision.key_id] = retired.get(revision.key_id, frozenset()) | {revision.number}
+    return retired
+
+
+def list_shares(revisions: Iterable[Record]) -> set[str]:
+    """Return the paths of all shares that these revisions name, without the post-quantum layer."""
+    groups = (group for revision in revisions for group in revision.groups)
+    return {paths.share(agent.agent_id, agent.share) for group in groups for agent in group.agents}
+
+
+def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[str]:
+    try:
+        return stored_shares.find(vault, list_shares(revisions)) if revisions else frozenset()
+    except VaultForbidden:  # an agent sees only their own shares, and carries out no decision
+        return frozenset()
+
+
+def _has_enough_shares(revision: Record, stored: frozenset[str]) -> bool:
+    for group in revision.groups:
+        if sum(paths.share(agent.agent_id, agent.share) in stored for agent in group.agents) >= group.threshold:
+            return True
+    return False

@@ -1,0 +1,102 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Carries out the steps of retiring obsolete archives that are the officer's (_retention/revision_retirement.py).
+
+Each function writes its event first and returns a sentence for the run's output.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterable
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import retired_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits, revision_retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import (
+    REASON,
+    RevisionRetirement,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Long enough for the replies and an extended wait.
+_VALIDITY = datetime.timedelta(days=90)
+
+
+def describe(found: RevisionRetirement, roster: Roster) -> str:
+    """Return the state of a retirement, with the names of the former agents."""
+    names = ", ".join(found.list_former_names(roster))
+    fact = f"The former agents {names} still have shares of {count_keys(len(found.key_ids))}, and may form a quorum."
+    if not found.is_waiting or found.wait.end is None:
+        return f"{fact} The new agents verify their shares, and decide to destroy the old ones."
+    end = times.write_time(found.wait.end)
+    text = f"{fact} A run after {end} destroys these shares; keep the names in lost until then."
+    if found.wait.objection:
+        return f"{text} OBJECTION by {found.wait.objection}. If they are not lost, put them back into the inventory."
+    return text
+
+
+def _write_event(log: TaskLog, found: RevisionRetirement, outcome: str, step: str, detail: str) -> None:
+    if not log.check_mode:
+        log.write(RETIRE_REVISION, outcome, [(key_id, step) for key_id in found.key_ids], detail)
+
+
+def ask(vault: Vault, log: TaskLog, found: RevisionRetirement) -> str:
+    """Create the decision."""
+    targets = found.make_targets()
+    decision_id, envelope = retirement.sign(RETIRE_REVISION, targets, REASON, _VALIDITY)
+    _write_event(log, found, "success", "asked for", f"decision {decision_id}: {REASON}")
+    decisions.create(vault, decision_id, envelope, targets)
+    return f"Requested a decision to retire the old revisions of {count_keys(len(targets))}."
+
+
+def start_wait(vault: Vault, log: TaskLog, found: RevisionRetirement) -> str:
+    """Start the waiting period."""
+    _write_event(log, found, "success", "waiting", f"decision {found.decision_id}: the new agents have approved")
+    retirement_waits.start(vault, str(found.decision_id))
+    return f"The new agents have verified their shares of {count_keys(len(found.key_ids))}. The waiting period begins."
+
+
+def is_objection(found: RevisionRetirement, declined: Letter) -> bool:
+    """Return whether declining this letter is the first objection of an old agent to this retirement."""
+    if found.wait.objection is not None or declined.step.subject_id != found.decision_id:
+        return False
+    old_agents = (agent for archive in found.archives for _group_name, agent in archive.list_old_agents())
+    return any(agent.agent_id == declined.to.agent_id for agent in old_agents)
+
+
+def add_objection(vault: Vault, log: TaskLog, found: RevisionRetirement, agent: str, reason: str) -> str:
+    """Extend the waiting period."""
+    _write_event(log, found, "refused", "objection", f"decision {found.decision_id}: {agent} objects: {reason}")
+    retirement_waits.add_objection(vault, str(found.decision_id), agent, reason)
+    return f"{agent} OBJECTS to retiring the old revisions, so the wait is extended: {reason}."
+
+
+def destroy(
+    vault: Vault, destroyer: Vault, log: TaskLog, found: RevisionRetirement, everything: Iterable[Record]
+) -> str:
+    """Destroy the shares, and mark the revisions as retired. A killed run is repeated.
+
+    Args:
+        destroyer: the same vault, with the right to destroy.
+        everything: all valid revisions of all keys.
+    """
+    objects = revision_retirement.find_objects(vault, found, everything)
+    if not log.check_mode:
+        revisions = revision_retirement.list_revisions(found)
+        with destroyer.destroying():
+            _write_event(log, found, "success", "old shares", f"decision {found.decision_id}: {REASON}")
+            # The mark comes last, so that the next run still finds the shares that a killed run has left.
+            destroyer.destroy(objects)
+            retired_revisions.mark(destroyer, revisions, str(found.decision_id))
+    return f"Destroyed the shares of the old revisions of {count_keys(len(found.key_ids))}."

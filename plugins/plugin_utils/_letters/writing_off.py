@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Chooses the keys to write off, and writes them off (_standing/write_offs.py)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations, key_lookup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[str], reason: str | None) -> list[str]:
+    """Write off the selected keys that nobody can recover, and return a sentence for each that was not written off yet.
+
+    Args:
+        selectors: key IDs, owners, hosts or anything else that the status can find.
+
+    Raises:
+        OptionError: a selector matches only keys that can still be recovered.
+        ObjectNotFound: a selector matches no key.
+        VaultRolledBack: a newer copy of the vault may have what is missing.
+    """
+    if not reason:
+        raise OptionError("reason: is required with write_off; add -e keyops_reason=REASON")
+    check_reason(reason)
+    known_heads.require_current(vault)
+    chosen = {found.key.key_id: found for selector in selectors for found in _select(survey, selector)}
+    new = {key_id: found.key for key_id, found in chosen.items() if not found.is_written_off}
+    if new and not log.check_mode:
+        log.write("write_off", "success", [(key_id, "") for key_id in new], reason)
+    write_offs.add(vault, {key_id: key.revisions for key_id, key in new.items()}, reason)
+    return [f"Wrote off {explanations.name_key(key)} (key {key_id[:16]})." for key_id, key in new.items()]
+
+
+def _select(survey: Survey, selector: str) -> list[Recoverability]:
+    try:
+        matches = key_lookup.find_keys(survey, selector)
+    except ObjectNotFound as error:
+        raise ObjectNotFound(f"write_off: {str(error).removeprefix('find: ')}") from error
+    lost = [found for found in matches if assessment.is_beyond_recovery(found.key, survey.roster)]
+    if not lost:
+        raise OptionError(
+            f"write_off: no key of {selector!r} is beyond recovery, so nothing was written off. The playbook status "
+            "shows what to do. If former agents cannot hand over their shares, list them in the group's lost and "
+            "successors"
+        )
+    return lost

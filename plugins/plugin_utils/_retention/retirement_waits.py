@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The waiting period before the shares of an obsolete archive are destroyed.
+
+Its start is a note that only a destroyer or a migrator can write. The times in decisions, approvals and events are
+their writers' own claims, and could be backdated.
+"""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+PERIOD = datetime.timedelta(days=14)
+_WAIT = "keyops-retirement-wait/1"
+_OBJECTION = "keyops-objection/1"
+
+
+@dataclass(frozen=True)
+class Wait:
+    """The state of one decision's waiting period.
+
+    Attributes:
+        is_started: its note exists.
+        start: None if it has not started, or if the note is damaged.
+        objection: who has objected first, and why; None without an objection.
+    """
+
+    is_started: bool = False
+    start: datetime.datetime | None = None
+    objection: str | None = None
+
+    @property
+    def end(self) -> datetime.datetime | None:
+        """Return when it ends. Any number of objections extends it once."""
+        if self.start is None:
+            return None
+        return self.start + (PERIOD if self.objection is None else 2 * PERIOD)
+
+    @property
+    def is_over(self) -> bool:
+        """Return whether it has ended."""
+        return self.end is not None and self.end <= times.now()
+
+
+def read(vault: Vault, decision_id: str) -> Wait:
+    """Return the state of a decision's waiting period."""
+    wait_path = paths.retirement_wait(decision_id)
+    objection_path = paths.retirement_objection(decision_id)
+    objects = vault.read([wait_path, objection_path])
+    objection = None
+    if objection_path in objects:
+        note = notes.load(objects[objection_path], _OBJECTION, ("agent", "reason"))
+        objection = f"{note['agent']}: {note['reason']}" if note else "its note is damaged"
+    return Wait(wait_path in objects, _read_start(objects.get(wait_path, b"")), objection)
+
+
+def _read_start(content: bytes) -> datetime.datetime | None:
+    note = notes.load(content, _WAIT, ())
+    try:
+        return times.parse(note["created"]) if note else None
+    except FormatError:
+        return None
+
+
+def start(vault: Vault, decision_id: str) -> None:
+    """Start the waiting period, unless it has started."""
+    vault.create({paths.retirement_wait(decision_id): notes.dump(_WAIT)})
+
+
+def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> None:
+    """Note an objection, unless there is one."""
+    vault.create({paths.retirement_objection(decision_id): notes.dump(_OBJECTION, agent=agent, reason=reason)})

@@ -1,0 +1,216 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decides when the shares of obsolete archives may be destroyed (docs/threat-model.md, "Retiring a revision").
+
+Their own agents cannot decide that, since too many are lost. Instead, all of this must be true:
+
+1. The archive is obsolete today (obsolete_archives.py).
+2. In every group of the new revision, a quorum of today's agents has approved a decision that names their shares. An
+   agent's machine signs only after it has decrypted these.
+3. The waiting period is over (retirement_waits.py). Or no old agent has objected, and in every revision in use, all old
+   agents who are not lost, and at least one, have approved.
+
+A record is anyone's claim, so an object that another revision names is never destroyed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
+    RETIRE_REVISION,
+    Decision,
+    Target,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, could_agree, has_voted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, retired_revisions, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages, retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import (
+    ObsoleteArchive,
+    list_current_agents,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.retirement_waits import Wait
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+REASON = "destroy the shares of a group that has lost its quorum; the keys were archived again"
+
+
+@dataclass(frozen=True)
+class RevisionRetirement:
+    """The progress of one decision.
+
+    Attributes:
+        decision_id: None if the decision is yet to be created.
+        verifiers: the new agents who must still decrypt their shares and approve; empty once rule 2 is met.
+        unanswered: the old agents, lost or not, who have not approved.
+        is_unanimous: the second part of rule 3, apart from objections.
+    """
+
+    archives: tuple[ObsoleteArchive, ...] = field(repr=False)
+    decision_id: str | None = None
+    verifiers: tuple[RecordedAgent, ...] = ()
+    unanswered: tuple[RecordedAgent, ...] = ()
+    is_unanimous: bool = False
+    wait: Wait = field(default_factory=Wait)
+
+    @property
+    def key_ids(self) -> list[str]:
+        """Return the IDs of its keys."""
+        return sorted({archive.key_id for archive in self.archives})
+
+    @property
+    def is_verified(self) -> bool:
+        """Return whether the new quorum has signed for its shares."""
+        return self.decision_id is not None and not self.verifiers
+
+    @property
+    def is_due(self) -> bool:
+        """Return whether the shares may be destroyed now."""
+        if not self.is_verified:
+            return False
+        return self.wait.is_over or (self.is_unanimous and self.wait.objection is None)
+
+    @property
+    def is_waiting(self) -> bool:
+        """Return whether only the waiting period remains."""
+        return self.is_verified and self.wait.end is not None and not self.is_due
+
+    def list_former_names(self, roster: Roster) -> list[str]:
+        """Return the names of the old agents who are lost, or no longer in the inventory."""
+        names = set()
+        for archive in self.archives:
+            for group_name, agent in archive.list_old_agents():
+                if roster.find(agent) is None or roster.is_lost(group_name, agent):
+                    names.add(agent.name)
+        return sorted(names)
+
+    def make_targets(self) -> list[Target]:
+        """Return the targets of its decision. Holds do not concern it, because the keys stay archived."""
+        digests: dict[str, set[str]] = {}
+        owners = {}
+        for archive in self.archives:
+            new_shares = (agent.share for agent in records.list_agents([archive.replacement]))
+            digests.setdefault(archive.key_id, set()).update([archive.sealed_key, *new_shares])
+            owners[archive.key_id] = archive.replacement.key_owner
+        return [Target(key_id, owners[key_id], tuple(sorted(named)), 0) for key_id, named in digests.items()]
+
+
+@dataclass(frozen=True)
+class _OpenDecision:
+    """A decision that has not expired; ``named`` has the digests of its targets by key ID."""
+
+    decision_id: str
+    decision: Decision
+    named: Mapping[str, Set[str]]
+
+
+def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> list[RevisionRetirement]:
+    """Assign each obsolete archive to the oldest decision that covers it, and return the progress of each decision."""
+    if not archives:
+        return []
+    open_decisions = _read_open_decisions(vault)
+    covered: dict[str, list[ObsoleteArchive]] = {}
+    uncovered: dict[frozenset[str], list[ObsoleteArchive]] = {}
+    for archive in archives:
+        found = next((each for each in open_decisions if _covers(each, archive, roster)), None)
+        if found:
+            covered.setdefault(found.decision_id, []).append(archive)
+        else:
+            # One decision for each set of agents, so that no group waits for another.
+            agents = records.list_agents([*archive.in_use, archive.replacement])
+            uncovered.setdefault(frozenset(agent.agent_id for agent in agents), []).append(archive)
+    retirements = [
+        _read_progress(vault, each, covered[each.decision_id], roster)
+        for each in open_decisions
+        if each.decision_id in covered
+    ]
+    return retirements + [RevisionRetirement(tuple(group)) for group in uncovered.values()]
+
+
+def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
+    found = []
+    for path, content in paging.walk_objects(vault, "decisions/"):
+        decision_id = path.partition("/")[2]
+        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):  # a page of targets, or expired
+            decision = decision_statement.verify(content, decision_id)
+            decision_statement.require_open(decision)
+            if decision.purpose == RETIRE_REVISION:
+                targets = (target for page in decisions.read_targets(vault, decision) for target in page)
+                named = {target.key_id: frozenset(target.sealed_keys) for target in targets}
+                found.append(_OpenDecision(decision_id, decision, named))
+    return sorted(found, key=lambda each: each.decision.created)
+
+
+def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
+    """Return whether the decision names the archive, and enough of the shares that replace it today."""
+    named = decision.named.get(archive.key_id, frozenset())
+    if archive.sealed_key not in named:
+        return False
+    return all(could_agree(group, _list_named(group, named, roster)) for group in archive.replacement.groups)
+
+
+def _list_named(group: RecordedGroup, named: Set[str], roster: Roster) -> list[RecordedAgent]:
+    return [agent for agent in list_current_agents(group, roster) if agent.share in named]
+
+
+def _read_progress(
+    vault: Vault, decision: _OpenDecision, archives: Sequence[ObsoleteArchive], roster: Roster
+) -> RevisionRetirement:
+    revisions = [revision for archive in archives for revision in (*archive.in_use, archive.replacement)]
+    poll = decisions.read_poll(vault, decision.decision_id, decision.decision, {"": revisions})
+    verifiers: dict[str, RecordedAgent] = {}
+    unanswered: dict[tuple[str, bytes], RecordedAgent] = {}
+    for archive in archives:
+        for group in archive.replacement.groups:  # 2
+            named = _list_named(group, decision.named[archive.key_id], roster)
+            voted = [agent for agent in named if has_voted(agent, poll)]
+            if not could_agree(group, voted):
+                verifiers.update((agent.agent_id, agent) for agent in named if agent not in voted)
+        for _group_name, agent in archive.list_old_agents():
+            if not has_voted(agent, poll):
+                unanswered[agent.agent_id, agent.signing_certificate] = agent
+    # Each revision counts by itself, or the agents of a forged one would stand in for those of the genuine one.
+    is_unanimous = all(
+        _is_unanimous(revision, poll, roster) for archive in archives for revision in archive.in_use
+    )  # 3
+    return RevisionRetirement(
+        archives=tuple(archives),
+        decision_id=decision.decision_id,
+        verifiers=tuple(verifiers.values()),
+        unanswered=tuple(unanswered.values()),
+        is_unanimous=is_unanimous,
+        wait=retirement_waits.read(vault, decision.decision_id),
+    )
+
+
+def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
+    remaining = [agent for group in revision.groups for agent in group.agents if not roster.is_lost(group.name, agent)]
+    return bool(remaining) and all(has_voted(agent, poll) for agent in remaining)
+
+
+def list_revisions(retirement: RevisionRetirement) -> list[Record]:
+    """Return the revisions that it retires."""
+    return [revision for archive in retirement.archives for revision in archive.revisions]
+
+
+def find_objects(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
+    """Return the paths of the shares to destroy, and of the handover statements that have only copies of them."""
+    retiring = list_revisions(retirement)
+    numbers = {(revision.key_id, revision.number) for revision in retiring}
+    others = (revision for revision in all_revisions if (revision.key_id, revision.number) not in numbers)
+    shares = retired_revisions.list_shares(retiring) - retired_revisions.list_shares(others)
+    return [*handed_messages.list_obsolete(vault, retiring), *sorted(vault.exists(stored_shares.list_names(shares)))]
