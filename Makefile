@@ -33,6 +33,7 @@ collection:
 .PHONY: setup
 setup: collection ## Create the development environment in .build/
 	@tests/tools/venv $(build)/venv dev
+	@ln -sfn ../../../tests/tools/keyops-agent $(build)/venv/bin/keyops-agent
 
 .PHONY: demo
 demo: collection ## Generate, archive, lose and recover a key on this machine, without root (PYTHON=3.13 selects the Python)

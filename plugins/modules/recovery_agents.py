@@ -32,8 +32,8 @@ options:
     type: str
   write_off:
     description:
-      - Key IDs, owners or hosts. Those of their keys that nobody can recover are written off, with O(reason) in the event
-        log. This destroys nothing.
+      - Key IDs, owners or hosts. Those of their keys that nobody can recover are written off, with O(reason) in the
+        event log. This destroys nothing.
       - The status then lists such a key and passes, and the key holds up no change of agents.
     type: list
     elements: str
