@@ -157,12 +157,21 @@ class Machine:
         )
         try:
             actor = "tester@controller"
-            if guard:
-                guard.watch(vault)
+            expected = guard.watch(vault) if guard else None
             checked_call = guard.call if guard else call
             common = {"log_signing_key": signing_key, "policy": policy, "inventory": inventory, "transport": transport}
             result = process(
-                ControllerTask(params, vault, check_mode, self.name, actor, checked_call, hosts=self.hosts, **common)
+                ControllerTask(
+                    params,
+                    vault,
+                    check_mode,
+                    self.name,
+                    actor,
+                    checked_call,
+                    hosts=self.hosts,
+                    expected=expected,
+                    **common,
+                )
             )
             return {**result, "warnings": [*warnings, *(result.get("warnings") or [])]}
         except HostFailed as error:

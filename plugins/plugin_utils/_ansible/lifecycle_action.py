@@ -68,8 +68,8 @@ class Guard(Protocol):
     def require_no_receipts(self, path: str) -> None:
         """Raise an error unless a vault may be created for this host."""
 
-    def watch(self, vault: Vault) -> None:
-        """Check this vault on the next call."""
+    def watch(self, vault: Vault) -> Mapping[str, str]:
+        """Check this vault on the next call, and return the keys that it expects on the host."""
 
     def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
         """Run a step on the host."""
@@ -182,8 +182,7 @@ class LifecycleAction(ModuleRunner):
         vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
         if new_path:
             self._option_warnings = [*self._option_warnings, announce_creation(new_path, bool(self._task.check_mode))]
-        if guard and not new_path:
-            guard.watch(vaults["vault"])
+        expected = guard.watch(vaults["vault"]) if guard and not new_path else None
 
         return ControllerTask(
             params=params,
@@ -202,6 +201,7 @@ class LifecycleAction(ModuleRunner):
             warn=self._warn,
             playbook_dir=str(self._variables.get("playbook_dir", "")),
             lockstep=is_in_lockstep(self._task),
+            expected=expected,
         )
 
     def _warn(self, text: str) -> None:

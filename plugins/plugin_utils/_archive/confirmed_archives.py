@@ -29,15 +29,15 @@ class ConfirmedArchives:
 
     Attributes:
         frozen: by key ID; freezes that a quorum has lifted for some revisions are among them.
-        sealed_keys: key ID and sealed key of each archive that a recovery would take.
+        revisions: by key ID and sealed key, the revisions that a recovery would take.
     """
 
     frozen: Mapping[str, freezes.Frozen]
-    sealed_keys: frozenset[tuple[str, str]] = field(repr=False)
+    revisions: Mapping[tuple[str, str | None], list[Record]] = field(repr=False)
 
     def include(self, key_id: str, sealed_key: str | None) -> bool:
         """Whether the archive that a host's receipt names is one of them."""
-        return (key_id, sealed_key) in self.sealed_keys
+        return (key_id, sealed_key) in self.revisions
 
 
 def read(
@@ -52,19 +52,25 @@ def read(
     series = records.walk(vault, key_ids) if series is None else series
     frozen = freezes.find_frozen(vault, key_ids, series)
     usable = [revision for key_id in key_ids for revision in freezes.list_usable(series[key_id], frozen.get(key_id))]
-    return ConfirmedArchives(frozen, frozenset(confirm(vault, usable)))
+    confirmed: dict[tuple[str, str | None], list[Record]] = {}
+    for revision in _list_confirmed(vault, usable):
+        confirmed.setdefault((revision.key_id, revision.sealed_key), []).append(revision)
+    return ConfirmedArchives(frozen, confirmed)
 
 
 def confirm(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
     """Key ID and sealed key of every archive among these revisions that a recovery would take."""
+    return {(revision.key_id, revision.sealed_key) for revision in _list_confirmed(vault, usable)}
+
+
+def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> list[Record]:
     able = [revision for revision in usable if isinstance(revision, Record) and revisions.has_quorum(revision)]
     try:
         objects = stored_shares.read(vault, [path for revision in able for path in records.parts_of(revision)])
-        taken = [revision for revision in able if _is_whole(revision, objects) and _fits_its_agents(revision, objects)]
+        return [revision for revision in able if _is_whole(revision, objects) and _fits_its_agents(revision, objects)]
     except VaultForbidden:
         # Where the vault's policy keeps archivers from reading these objects, it keeps everybody from changing them.
-        taken = records.list_intact(vault, able)
-    return {(revision.key_id, revision.sealed_key) for revision in taken}
+        return list(records.list_intact(vault, able))
 
 
 def _is_whole(revision: Record, objects: Mapping[str, bytes]) -> bool:

@@ -54,14 +54,6 @@ def find_expected(vault: Vault, host: str) -> Expected:
     return _complete(vault).get(host, {})
 
 
-def read_noted(vault: Vault, host: str) -> Expected:
-    """Return what the notes alone expect on this host, without reading records or writing anything."""
-    try:
-        return _fold(_read_notes(vault, [host])[host])
-    except VaultForbidden:  # the policies of the first release do not cover the notes
-        return {}
-
-
 def find_everywhere(vault: Vault, hosts: Iterable[str]) -> dict[str, Expected]:
     """The same for many hosts, for a credential that only reads."""
     try:

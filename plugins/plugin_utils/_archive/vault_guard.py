@@ -13,22 +13,24 @@ The check travels with the task's first call (module_utils/_vault_match.py), so 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import contextlib
+from collections.abc import Callable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-#: Keys whose archives the host compares with its receipts.
-_SAMPLE = 3
+#: Revisions of the sampled key that the host compares with its receipt.
+_REVISIONS = 16
 #: The name of an event has twelve digits.
 _EVENT_LIMIT = 10**12
 
@@ -41,6 +43,7 @@ class VaultGuard:
         self._host = host
         self._inventory = inventory
         self._unchecked_vault: Vault | None = None
+        self._archives: dict[str, list[str]] = {}
 
     def require_no_receipts(self, path: str) -> None:
         """Raise WrongVault if the host has receipts. Call this before a vault is created at ``path``."""
@@ -48,9 +51,16 @@ class VaultGuard:
         if _read_heads(reply):
             raise self._explain_mismatch(f"there is no vault at {path}")
 
-    def watch(self, vault: Vault) -> None:
-        """Compare this vault with the host's receipts on the next call."""
+    def watch(self, vault: Vault) -> Mapping[str, str]:
+        """Compare this vault with the host's receipts on the next call.
+
+        Returns:
+            The keys that the vault expects on the host, for ``ControllerTask.expected``.
+        """
+        expected = places.find_expected(vault, self._host)
         self._unchecked_vault = vault
+        self._archives = _sample_archives(vault, list(expected.values())[-1:])
+        return expected
 
     def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
         """Run a step on the host.
@@ -60,7 +70,7 @@ class VaultGuard:
         """
         vault = self._unchecked_vault
         if vault is not None:
-            question = {"archives": self._sample_archives(vault), "wrapped": {"step": step, "relay": relay}}
+            question = {"archives": self._archives, "wrapped": {"step": step, "relay": relay}}
             reply = self._call(_vault_match.STEP, question, predicting, **changed)
             heads = _read_heads(reply)
             if heads:
@@ -69,14 +79,6 @@ class VaultGuard:
             if not heads:
                 return reply
         return self._call(step, relay, predicting, **changed)
-
-    def _sample_archives(self, vault: Vault) -> dict[str, list[str]]:
-        """Return the sealed keys of a few keys that the vault expects on this host, by key ID."""
-        key_ids = list(places.read_noted(vault, self._host).values())[-_SAMPLE:]
-        archives = {}
-        for key_id, revisions in records.read_valid(vault, key_ids).items():
-            archives[key_id] = sorted({revision.sealed_key for revision in revisions})
-        return archives
 
     def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
         if isinstance(vault, EmptyVault):
@@ -103,6 +105,17 @@ class VaultGuard:
             f"vault: it has none of the events that the receipts of {show(self._host)} name, so nothing was changed: "
             f"{known_heads.list_warnings(vault)[0]}"
         )
+
+
+def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str]]:
+    """Return the sealed keys that the records of these keys name, by key ID."""
+    archives: dict[str, list[str]] = {}
+    for key_id in key_ids:
+        archives[key_id] = []
+        for content in vault.read_ahead(vault.list(f"records/{key_id}/", limit=_REVISIONS)).values():
+            with contextlib.suppress(FormatError):  # the task reports objects that are not records
+                archives[key_id].append(record.parse(content).sealed_key)
+    return archives
 
 
 def _read_heads(reply: HostReply) -> list[Head]:

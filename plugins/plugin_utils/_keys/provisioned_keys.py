@@ -46,7 +46,8 @@ def run(task: ControllerTask) -> dict:
     if archived:
         key_archive.record_absent_agents(task)
         key_archive.read_groups(task.params)  # no key is made that nobody could archive
-    task = replace(task, expected={} if task.vault is None else places.find_expected(task.vault, task.host))
+    if task.expected is None:
+        task = replace(task, expected={} if task.vault is None else places.find_expected(task.vault, task.host))
     belongs = sorted(lost_keys.find_belonging(task.vault, task.host, archived, task.expected).named)
     host = HostPass(task.call, {module: task.params[option] for module, option in KEYS_OF.items()}, belongs)
     done: dict[str, dict] = {}

@@ -17,24 +17,25 @@ Signing keys and keys with ``destroy_unarchived`` never come here.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FrozenRefused,
     KeyopsError,
     NotArchivedRefused,
+    VaultForbidden,
     VaultMoved,
     VaultRolledBack,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations, survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
@@ -84,13 +85,14 @@ def find_refusals(
     if stale := _find_staleness(vault):  # 1
         return {removal.key: _refuse(type(stale), removal, str(stale), "") for removal in removals}
     key_ids = {removal.key_id for removal in removals}
-    keys = survey.read_keys(vault, key_ids)
-    archives = confirmed_archives.read(vault, key_ids, {key_id: keys[key_id].revisions for key_id in key_ids})
+    archives = confirmed_archives.read(vault, key_ids)
+    marked = destroyed_archives.find_marked(vault, key_ids)
+    destroyed = _find_destroyed(vault, marked) if marked else frozenset()
     rosters = _Rosters(vault, recovery_groups)
     refusals = {}
     for removal in removals:
-        key = keys[removal.key_id]
-        refusal = _check_archive(removal, key, archives) or _check_agents(removal, key, rosters)  # 2, 3
+        refusal = _check_archive(removal, archives, removal.key_id in destroyed)  # 2
+        refusal = refusal or _check_agents(removal, archives, rosters)  # 3
         if refusal:
             refusals[removal.key] = refusal
     return refusals
@@ -102,6 +104,14 @@ def _find_staleness(vault: Vault) -> KeyopsError | None:
     if message := known_heads.explain_rollback(vault):
         return VaultRolledBack(message)
     return None
+
+
+def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
+    """Return the marked keys whose archive is destroyed, or is about to be."""
+    try:
+        return destroyed_archives.find(vault, marked).union(decisions.find_condemned(vault, marked))
+    except VaultForbidden:  # an archiver cannot read the approvals that would show whether a mark counts
+        return marked
 
 
 class _Rosters:
@@ -123,21 +133,25 @@ class _Rosters:
         return self._known[identity]
 
 
-def _check_archive(removal: Removal, key: ArchivedKey, archives: ConfirmedArchives) -> KeyopsError | None:
-    if key.is_destroyed or key.condemned_by:
+def _check_archive(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
+    if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
         return _refuse(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER}")
-    if key.freeze and not key.freeze.lifted_for:
-        remedy = f"Have its agents unfreeze it (playbook agents with keyops_unfreeze={key.key_id}), or {_WAIVER}"
-        return _refuse(FrozenRefused, removal, f"it is frozen ({key.freeze.reason})", remedy)
+    freeze = archives.frozen.get(removal.key_id)
+    if freeze and not freeze.lifted_for:
+        remedy = (
+            f"Have its agents unfreeze it (playbook agents with keyops_unfreeze={removal.key_id} and keyops_reason), "
+            f"or {_WAIVER}"
+        )
+        return _refuse(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
     if not archives.include(removal.key_id, removal.sealed_key):
         return _refuse_unarchived(removal, has_vault=True)
     return None
 
 
-def _check_agents(removal: Removal, key: ArchivedKey, rosters: _Rosters) -> KeyopsError | None:
+def _check_agents(removal: Removal, archives: ConfirmedArchives, rosters: _Rosters) -> KeyopsError | None:
     # Anyone who can write records can name today's agents in one. Only the archive that the host sealed counts.
-    own = replace(key, revisions=tuple(item for item in key.revisions if item.sealed_key == removal.sealed_key))
+    own = ArchivedKey(removal.key_id, tuple(archives.revisions[removal.key_id, removal.sealed_key]))
     roster = rosters.read(own)
     cautious = roster.exclude_absent()
     found = assessment.assess(own, cautious)

@@ -96,18 +96,11 @@ def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
     return archives
 
 
-def read_keys(vault: Vault, key_ids: Collection[str]) -> dict[str, ArchivedKey]:
-    """Read what ``assess`` needs about a few keys, at a cost that does not depend on the size of the vault."""
-    walked = records.walk(vault, key_ids)
-    return {key.key_id: key for key in _Reader(vault, lists_prefixes=False).describe(walked)}
-
-
 class _Reader:
     """One pass over the records."""
 
-    def __init__(self, vault: Vault, lists_prefixes: bool = True) -> None:
+    def __init__(self, vault: Vault) -> None:
         self._vault = vault
-        self._lists_prefixes = lists_prefixes
         self._frozen = self._list_keys("freezes/")
         self._held = self._list_keys("holds/")
         self._marked = self._list_keys("destroyed/")
@@ -117,8 +110,6 @@ class _Reader:
 
     def _list_keys(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
         """A filter for the few keys that have objects below a prefix: one listing saves a look-up for each key."""
-        if not self._lists_prefixes:
-            return frozenset
         try:
             return frozenset(
                 path.removeprefix(prefix).partition("/")[0] for path in self._vault.list(prefix)
@@ -131,7 +122,7 @@ class _Reader:
         listed = records.list_objects(self._vault)
         while chunk := dict(islice(listed, _KEYS)):
             walked = records.walk_listed(self._vault, chunk)
-            for key in self.describe(walked):
+            for key in self._describe(walked):
                 self._note_problems(key, walked[key.key_id], chunk[key.key_id])
                 yield key
 
@@ -140,7 +131,7 @@ class _Reader:
             self.invalid += [item for item in series if not isinstance(item, Record)]
             self.hidden += records.find_problems_of_names(names, len(series))
 
-    def describe(self, walked: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
+    def _describe(self, walked: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
         """Add to the revisions of each key what else the vault has about it."""
         valid = {key_id: tuple(item for item in walked[key_id] if isinstance(item, Record)) for key_id in walked}
         parts = {key_id: frozenset().union(*map(records.parts_of, valid[key_id])) for key_id in walked}

@@ -49,6 +49,7 @@ class Vault(ABC):
     """
 
     place = ""
+    _kept: dict[str, bytes] | None = None
 
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Create objects, many at once, durably; returns the paths that were newly created.
@@ -71,7 +72,16 @@ class Vault(ABC):
     def read(self, paths: Iterable[str]) -> dict[str, bytes]:
         """The content of those of ``paths`` that exist."""
         checked = _checked(paths)
-        return self._read(checked) if checked else {}
+        kept = {path: self._kept.pop(path) for path in checked if path in self._kept} if self._kept else {}
+        unread = [path for path in checked if path not in kept] if kept else checked
+        contents = self._read(unread) if unread else {}
+        return {**kept, **contents} if kept else contents
+
+    def read_ahead(self, paths: Iterable[str]) -> dict[str, bytes]:
+        """Read objects that are never destroyed, and answer the next ``read`` of each of them from memory."""
+        contents = self.read(paths)
+        self._kept = dict(contents)
+        return contents
 
     def list(self, prefix: str, after: str = "", limit: int | None = None) -> Paths:
         """Full paths below ``prefix`` (``records/``, ``records/<key ID>/``), sorted as bytes, greater than ``after``.

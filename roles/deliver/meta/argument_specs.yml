@@ -44,13 +44,10 @@ argument_specs:
         type: dict
         default: {}
       keyops_recovery_groups:
-        description: >-
-          The recovery groups, as for the role archive. A delivered decryption key is removed from the host only if their
-          agents can recover it.
+        description: The recovery groups, as in the module key_archive. If empty, nothing is archived.
         type: list
         elements: dict
         default: []
-        version_added: 1.1.0
       keyops_receipts:
         description: Directory on the station for one receipt per card, which the owner signs. If empty, no receipts are written.
         type: str

@@ -192,6 +192,8 @@ def test_the_receipt_alone_makes_a_key_lost(host: story.Machine, mistake: str, v
     options = {"new vault": {"vault": {"path": str(host.folder / "ci.db")}}, "no vault": {"vault": None}}.get(
         mistake, {}
     )
+    if mistake == "new vault":
+        host.run("vault_merge", accept_new_vault="the old one is lost", **options)
     with pytest.raises(KeyLost) as lost:
         host.run("private_key", keys=[item(host)], **options)
     assert lost.value.result["lost_keys"] == {item(host)["key"]: receipt.key_id}

@@ -49,7 +49,8 @@ def test_keys_that_sign_need_no_archive(host: story.Machine) -> None:
 def test_a_receipt_of_another_vault_is_no_archive(host: story.Machine, tmp_path: Path) -> None:
     other = {"backend": "sqlite", "path": str(tmp_path / "other.db")}
     signer = {"key": str(host.folder / "tls.key"), "usage": "authentication", "algorithm": "ec-p256"}
-    host.run("private_key", keys=[signer], vault=other)  # which makes that vault
+    host.run("vault_merge", accept_new_vault="the old one is lost", vault=other)
+    host.run("private_key", keys=[signer], vault=other)
     predicted = request(host, "mail", vault=other, check_mode=True)
     assert predicted["changed"] and any("mail.key" in text for text in predicted["warnings"])
     with pytest.raises(NotArchivedRefused):

@@ -182,6 +182,7 @@ def test_the_signing_register_knows_the_usage_better(host: story.Machine, scene:
         vault = {"backend": "sqlite", "path": str(scene.folder / "other.db")}
         with open_vault(vault, False, make=True) as opened:
             opened.create({f"signing/{key_id}": b"spoiled"})
+        host.run("vault_merge", accept_new_vault="a test", vault=vault)
     with pytest.raises(_errors.UsageConflictRefused, match="register"):
         host.run("key_export", exports=[asked], policy=policy, vault=vault)
     assert host.calls[-1] == "facts"

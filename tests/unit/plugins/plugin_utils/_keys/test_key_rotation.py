@@ -224,6 +224,7 @@ def test_a_receipt_alone_is_no_archive(rotated: Rotated, tmp_path: Path) -> None
     stranger = other.machine("stranger")
     other.generate(stranger)
     other.archive(stranger)
+    stranger.run("vault_merge", accept_new_vault="the old one is lost")
     with pytest.raises(NotArchivedRefused):
         rotated.host.run("key_rotation", keys=[item], vault={"backend": "sqlite", "path": str(other.vault_path)})
     with pytest.raises(NotArchivedRefused):

@@ -230,7 +230,8 @@ def test_an_unconfirmed_key_stays_and_so_does_everything_else(host, way):
     before = host.snapshot()
     result = host.run(going(host, way), host.key("new"))
     assert not result.changed
-    assert result.relay == {"unconfirmed": [{"key": made["key"], "key_id": made["key_id"], "sealed_key": None}]}
+    (asked,) = result.relay["unconfirmed"]
+    assert (asked["key"], asked["key_id"], asked["sealed_key"]) == (made["key"], made["key_id"], None)
     archive(host, made)
     assert host.run(going(host, way)).relay["unconfirmed"][0]["sealed_key"] == SEALED
     assert host.snapshot() == before
