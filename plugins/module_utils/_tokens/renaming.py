@@ -61,7 +61,8 @@ def find_obstacle(private: TokenObject, copies: bool) -> str | None:
         return None
     return (
         f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled. If it is archived, "
-        "remove it and recover it with extractable: true; otherwise generate a key with another label"
+        "remove it with private_key, which refuses if this is its only usable copy, and recover it with extractable: "
+        "true; otherwise generate a key with another label"
     )
 
 

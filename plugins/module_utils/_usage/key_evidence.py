@@ -57,7 +57,8 @@ class CertificateFacts:
 #: What helps where something in a key's own folder may be its certificate and cannot be looked at.
 AS_ROOT = "Archive as root (become: true), or move the file to another directory if it does not belong to this key."
 MEND = (
-    "Repair the file, remove it if it is obsolete, or move it to another directory if it does not belong to this key."
+    "Repair the file, or move it to another directory if it is obsolete or does not belong to this key. Do not delete "
+    "it if it may be the only copy of a key."
 )
 
 

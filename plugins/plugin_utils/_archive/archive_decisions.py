@@ -241,9 +241,10 @@ def _refuse_kept_inside(reason: str, has_archive: bool) -> dict:
         return {"class": _errors.NotWrappable.__name__, "message": reason}
     message = (
         "the key's archive does not match the current settings (recovery_groups, key_owner, certificates), and its "
-        f"token does not export it again: {reason}. If it was restored as not extractable, remove it from the token "
-        "and recover it again with extractable: true while the old groups still have a quorum, or generate a new "
-        "key. Until then, only the agents of the old groups can recover it."
+        f"token does not export it again: {reason}. To change its agents, run the playbook agents, which hands the "
+        "archive over; until then, only the agents of the old groups can recover it. For another change, remove it "
+        "with private_key, which refuses if this is its only usable copy, and recover it again with extractable: true; "
+        "or generate a new key."
     )
     return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
 

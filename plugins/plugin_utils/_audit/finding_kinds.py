@@ -59,7 +59,8 @@ NOT_ENCRYPTED = Kind(
 )
 UNKNOWN_USAGE = Kind(
     *("KL006", "unknown-usage", "medium", "Key of unknown usage"),
-    "Declare its usage in keyops_keys, certify it for that usage, or remove the key if nobody needs it.",
+    "Declare its usage in keyops_keys, certify it for that usage, or remove the key if nobody needs it. Unless it is "
+    "archived, this may be its only copy.",
 )
 DUAL_USAGE = Kind(
     *("KL007", "dual-usage", "high", "One key with more than one usage"),
@@ -92,7 +93,7 @@ CERTIFICATE_WITHOUT_KEY = Kind(
 )
 KEY_WITHOUT_CERTIFICATE = Kind(
     *("KL014", "key-without-certificate", "low", "Key without a certificate"),
-    "Have it certified, or remove it if nobody needs it.",
+    "Have it certified, or remove it if nobody needs it. Unless it is archived, this may be its only copy.",
 )
 QUORUM_UNREACHABLE = Kind(
     *("KL015", "quorum-unreachable", "high", "Fewer agents with valid certificates than recovery requires"),

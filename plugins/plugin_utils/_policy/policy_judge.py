@@ -165,7 +165,11 @@ def judge_cryptoperiod(policy: Policy, usage: str | None, made: datetime | None,
     violations = []
     for name, what, remedy in (
         ("originator_usage_period", "protect new data", "replace it with a new key, and let its certificates expire"),
-        ("recipient_usage_period", "be used on this host", "archive it where that is allowed, and remove it from here"),
+        (
+            "recipient_usage_period",
+            "be used on this host",
+            "archive it where that is allowed, and remove it from here; without an archive, this is its only copy",
+        ),
     ):
         rule = policy.rule_for(usage).get(name)
         if rule and made is not None and now >= times.find_period_end(made, rule.value):

@@ -88,7 +88,10 @@ def _hold_banned(task: ControllerTask, proposals: list[adoption_text.Proposal]) 
     rows = [row for row in task.params["found"].get("results") or () if isinstance(row, Mapping) and row.get("key_id")]
     banned = bans.find(task.vault, (check_id(str(row["key_id"]), "found") for row in rows))
     paths = adoption_text.read_sentences([row.get("key") for row in rows if row["key_id"] in banned])
-    obstacle = "it is banned as compromised; replace it, and remove this file"
+    obstacle = (
+        "it is banned as compromised; replace it, and remove this file. If it has encrypted data and is not archived, "
+        "this may be the only copy: decrypt that data first"
+    )
     return [replace(each, obstacles=(obstacle, *each.obstacles)) if each.key in paths else each for each in proposals]
 
 

@@ -215,7 +215,9 @@ def _read_existing(
     try:
         return existing, read(existing.content)
     except FormatError as error:
-        raise FileError(f"{path}: {error}; it is not overwritten, so remove it or give another path") from error
+        raise FileError(
+            f"{path}: {error}; it is not overwritten. Give another path, or move it away: it may be the only copy of a key"
+        ) from error
 
 
 def _carry_out(planned: Sequence[_Planned]) -> dict[str, bytes]:

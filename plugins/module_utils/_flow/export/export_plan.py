@@ -188,7 +188,7 @@ def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> 
             return None
         raise KeyExists(
             f"{wish.dest}: it was not created by this host and cannot be decrypted for comparison, so it is not "
-            "overwritten; move it away, or give force: true"
+            "overwritten; move it away, or give force: true if it is not the only copy of a key"
         )
     try:
         return _open(wish, existing.content)
@@ -198,7 +198,7 @@ def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> 
         first = "give its password" if isinstance(error, WrongPassphrase) else "name another file"
         raise type(error)(
             f"dest: {wish.dest}: {error}. It is not overwritten: {first}, move it away, or give force: true to "
-            "replace it"
+            "replace it if it is not the only copy of a key"
         ) from error
 
 

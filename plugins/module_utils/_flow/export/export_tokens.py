@@ -90,7 +90,7 @@ class Cards:
             reasons = "; ".join(faults)
             raise KeyExists(
                 f"the token already has this key, but not as its usage {source.usage} requires: {reasons}; remove it "
-                "from the token first"
+                "from the token first. Keep its file, which is then the only copy on this host"
             )
         facts = {"facts": known[-1].facts} if known and source.facts is None else {}
         return {"action": "kept" if source.facts else "delivered", **facts}
@@ -113,7 +113,8 @@ class Cards:
             ):
                 raise KeyExists(
                     f"the token has another key {key.label!r} (ID {key.object_id}), which is not overwritten; give "
-                    "another object= or id=, or remove that key first"
+                    "another object= or id=, or first remove that key with private_key, which refuses if it is the only "
+                    "usable copy of a decryption key"
                 )
 
     def _require_safe(self, wish: Wish, token: OpenToken) -> None:

@@ -143,7 +143,7 @@ def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
     if not certificate_choice.can_be_named(found.place.path):
         return "its path contains $ or characters that are not printable; rename it"
     if found.key.facts is None and not found.key.encrypted:
-        return f"it cannot be read ({found.key.error}); repair or remove the file"
+        return f"it cannot be read ({found.key.error}); repair it. It may be the only copy of a key"
     return None
 
 
