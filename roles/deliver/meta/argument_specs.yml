@@ -7,7 +7,7 @@ argument_specs:
   main:
     short_description: Deliver keys to their owners, then remove them from the enrolment station
     description:
-      - Exports the keys, then removes them from the host. A nonsigning key is removed only after its archive is confirmed, as
+      - Exports the keys, then removes them from the host. A nonsigning key is removed only if today's agents can recover it, as
         with C(state=absent) of the module private_key. A key that key_export classified as a signing key is removed once it is on
         its token, even if no usage is stored in the key.
       - The certificates of keys that were generated on the same cards (C(keyops_keys)) are also written to the cards.
