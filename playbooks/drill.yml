@@ -107,6 +107,7 @@
           keyops.lifecycle.private_key:
             vault: "{{ keyops_vault }}"
             keys: [{key: "{{ __keyops_drill_key }}", usage: key_agreement, state: absent}]
+            recovery_groups: "{{ keyops_recovery_groups }}"
             state_dir: "{{ keyops_state_dir | default(omit) }}"
 
         - name: Show the result

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
 
@@ -25,23 +24,6 @@ def describe_refused_predecessor(decision: Decision) -> str:
     """Return the warning about an old key that may not be archived."""
     reason = (decision.refusal or {})["message"]
     return f"{decision.row['key']}: this old key is not archived to today's agents, and may be the only copy: {reason}"
-
-
-def describe_declined(agent: str, detail: str) -> str:
-    """Return the cause and the remedy for a new agent who gets no shares of archived keys."""
-    return (
-        f"the handover to the new agent {agent!r} was declined ({show(detail)}). New keys are still archived to this "
-        "agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter answered again, or "
-        "have the agent enrol with new keys, and run the playbook agents"
-    )
-
-
-def describe_pending(agent: str) -> str:
-    """Return the warning about a new agent who gets shares before their handover is complete."""
-    return (
-        f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
-        "gives them shares of existing keys all the same. Complete the handover with the playbook agents"
-    )
 
 
 def name_class(decision: Decision) -> str:

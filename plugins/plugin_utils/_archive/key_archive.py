@@ -41,7 +41,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import refuse_blanks
@@ -52,23 +51,26 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     lost_keys,
     new_archives,
     records,
+    refusal_records,
     signing_register,
     stored_shares,
+    vault_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
     Decision,
     Terms,
     decide,
-    find_new_agents,
     list_to_register,
     list_unsound,
     to_seal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
+    absence_recording,
+    new_agents,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 
 if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
@@ -76,10 +78,6 @@ if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
 #: Keys in one call of the module. Each call looks at the keys' folders anew, and costs some 0.4 s by itself; about 7 kB
 #: come back for each key.
 CHUNK = 256
-
-
-#: Heads in receipts that are compared with the log.
-_HEADS = 1000
 
 
 def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[str, str] | None = None) -> dict:
@@ -101,27 +99,25 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
         check_not_an_agents(reply.results, groups)
         advice = _check_policy(task, reply.results, groups, without_layer)
     task, rows = _add_predecessors(task, reply)
+    check_not_an_agents(rows[len(reply.results) :], groups)
     known = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
     record_absent_agents(task, known.list_latest())
     warnings = [
         *(reply.raw.get("warnings") or []),
         *without_layer,
-        *_find_lost_heads(task.vault, reply.relay.get("heads", [])),
+        *vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", [])),
         *advice,
     ]
 
     certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
-    declined, about_handovers = _read_handovers(task.vault, groups, known)
-    warnings += about_handovers
-    terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host, declined)
+    unconfirmed = new_agents.read_unconfirmed(task.vault, groups, known)
+    warnings += unconfirmed.warnings
+    terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host, unconfirmed.declined)
     decisions = decide(rows, certificates, known, terms, owners)
     warnings += [problem.warning for problem in list_unsound(decisions, known)]
 
     refused = [decision for decision in decisions[: len(reply.results)] if decision.state == "refused"]
-    refused_old = [decision for decision in decisions[len(reply.results) :] if decision.state == "refused"]
-    _report(task, [*refused, *(decision for decision in refused_old if decision.is_alarm)], _note(warnings))
-    warnings += _register_signing_keys(task, decisions, known)
-    warnings += map(archive_results.describe_refused_predecessor, refused_old)
+    warnings += _record_refusals(task, decisions, len(reply.results), known, _note(warnings))
     if refused:
         if params["on_refusal"] == "fail":
             return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
@@ -155,23 +151,6 @@ def _add_predecessors(task: ControllerTask, reply: HostReply) -> tuple[Controlle
         items.append(rotated_keys.make_item(task.params["keys"][old["index"]], old["row"]["key"], old["certificate"]))
         rows.append(old["row"])
     return replace(task, params={**task.params, "keys": items}), rows
-
-
-def _read_handovers(
-    vault: Vault, groups: tuple[RecoveryGroup, ...], known: KeysInVault
-) -> tuple[dict[str, str], list[str]]:
-    """Return ``Terms.declined``, and a warning for each new agent of these keys whose handover is not complete."""
-    names = {agent.agent_id: agent.name for group in groups for agent in group.agents}
-    new = {agent_id for key_id in known.revisions for agent_id in find_new_agents(key_id, known, names)}
-    declined = {}
-    warnings = []
-    for agent_id, handover in sorted(handover_states.read(vault, new).items()):
-        if handover.state == DECLINED:
-            declined[agent_id] = archive_results.describe_declined(names[agent_id], handover.detail)
-            warnings.append(f"Archived keys keep their recovery groups, because {declined[agent_id]}")
-        elif handover.state == handover_states.PENDING:
-            warnings.append(archive_results.describe_pending(names[agent_id]))
-    return declined, warnings
 
 
 def _store(
@@ -283,23 +262,6 @@ def _check_policy(
     return policy_enforcement.check_groups(task.policy, task.params["recovery_groups"], usages, groups, without_layer)
 
 
-def _find_lost_heads(vault: Vault, heads: list[list]) -> list[str]:
-    """A warning when the log does not have the events that this host's receipts name."""
-    # The host's word: it must not make the controller ask for anything, or for very much.
-    known = [
-        Head(number, digest) for number, digest in heads[:_HEADS] if isinstance(number, int) and 0 < number < 10**12
-    ]
-    lost = event_log.find_lost(vault, known)
-    if not lost:
-        return []
-    more = f" and {len(lost) - 1} more" if lost[1:] else ""
-    return [
-        f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
-        "vault has lost or rewritten part of its log, or the keys were archived in a different vault. Check it with "
-        "lifecycle_log_info and against copies kept elsewhere."
-    ]
-
-
 def check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError for an agent's own key: the agent, or a lost key, would be needed to open it again."""
     for group, agent in [(every, member) for every in groups for member in every.agents]:
@@ -322,42 +284,20 @@ def _note(warnings: list) -> str:
     return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
 
 
-def _report(task: ControllerTask, refused: list[Decision], note: str) -> None:
-    """Write one event for all refusals of a task, and one for all alarms among them; the note is their detail."""
+def _record_refusals(
+    task: ControllerTask, decisions: Sequence[Decision], listed: int, known: KeysInVault, note: str
+) -> list[str]:
+    """Record the refusals in the vault, and return warnings. Decisions after the first ``listed`` are of old keys."""
+    refused = [decision for decision in decisions[:listed] if decision.state == "refused"]
+    refused_old = [decision for decision in decisions[listed:] if decision.state == "refused"]
+    warnings = [archive_results.describe_refused_predecessor(decision) for decision in refused_old]
     if task.check_mode:
-        return
-    for outcome in ("refused", "alarm"):
-        reported = [decision for decision in refused if decision.is_alarm == (outcome == "alarm")]
-        keys = [
-            (decision.row["key_id"] or "", f"{archive_results.name_class(decision)}: {decision.row['key']}")
-            for decision in reported
-        ]
-        if keys:
-            task.log.write("archive", outcome, keys, note)
-    alarmed = {
-        decision.key_id: f"{task.host}: {archive_results.name_class(decision)}: {decision.row['key']}"
-        for decision in refused
-        if decision.is_alarm
-    }
-    alarms.add(task.vault, alarmed)
-
-
-def _register_signing_keys(task: ControllerTask, decisions: Iterable[Decision], known: KeysInVault) -> list[str]:
-    """Enter the keys that were refused for an explicit signing usage into the signing register; return warnings."""
-    signing = list_to_register(decisions, known)
-    if not signing or task.check_mode:
-        return []
-    items = [task.params["keys"][decision.index] for decision in signing]
-    proofs = task.call("prove", {"key_ids": [decision.key_id for decision in signing]}, keys=items).relay["proofs"]
-    proven = [decision for decision in signing if decision.key_id in proofs]
-    entries = [new_archives.make_signing_entry(task.host, decision, proofs[decision.key_id]) for decision in proven]
-    signing_register.register_and_log(task.vault, task.log, entries)
-    # Write first and look second, as in step 5: another host may have archived the key meanwhile.
-    revisions = records.read_valid(task.vault, [entry.key_id for entry in entries])
-    if archived := sorted(key_id for key_id, valid in revisions.items() if valid):
-        freezes.raise_alarm(task.vault, task.log, archived)
-    return [
-        f"{decision.row['key']}: the vault does not remember that this key signs, because it could not sign a proof"
-        for decision in signing
-        if decision.key_id not in proofs
-    ]
+        return warnings
+    # An old key stays for years, and its refusal would fill the log.
+    alarmed_old = [decision for decision in refused_old if decision.is_alarm]
+    refusal_records.report(task.vault, task.log, [*refused, *alarmed_old], note)
+    if signing := list_to_register(decisions, known):
+        items = [task.params["keys"][decision.index] for decision in signing]
+        reply = task.call("prove", {"key_ids": [decision.key_id for decision in signing]}, keys=items)
+        warnings += refusal_records.register(task.vault, task.log, signing, reply.relay["proofs"])
+    return warnings

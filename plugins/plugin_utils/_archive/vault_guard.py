@@ -107,6 +107,25 @@ class VaultGuard:
         )
 
 
+def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
+    """Return a warning if the log lacks some of the events that the receipts of a task's keys name."""
+    # The host must not make the controller read arbitrary objects, or very many.
+    known = [
+        Head(number, digest)
+        for number, digest in heads[: _vault_match.MOST_HEADS]
+        if isinstance(number, int) and 0 < number < _EVENT_LIMIT
+    ]
+    lost = event_log.find_lost(vault, known)
+    if not lost:
+        return []
+    more = f" and {len(lost) - 1} more" if lost[1:] else ""
+    return [
+        f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
+        "vault has lost or rewritten part of its log, or the keys were archived in a different vault. Check it with "
+        "lifecycle_log_info and against copies kept elsewhere."
+    ]
+
+
 def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str]]:
     """Return the sealed keys that the records of these keys name, by key ID."""
     archives: dict[str, list[str]] = {}

@@ -15,11 +15,9 @@ The vault has all the state, so a killed run is repeated. In check mode, replies
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -27,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ObjectNotFound,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
@@ -38,27 +36,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     DONE,
     FAILED,
     STEPS,
-    Addressee,
     Letter,
     Step,
-    hash_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
-    armour,
-    excerpts,
     replies,
     retirement,
     revision_retiring,
     writing_off,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda import read_agenda
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Scope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.outbox import Outbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import Retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -75,7 +67,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
-_OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 #: The event log's words, where they differ from those of letters.
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
@@ -89,7 +80,10 @@ def run(task: ControllerTask) -> dict:
     groups = list(map(DesiredGroup, parse_groups(options, task.params["minimum_threshold"], None), options))
     directory = _choose_directory(task)
     event_log.require_open(task.vault)
-    work = _Round(replace(task, vault=PredictedVault(task.vault, {})) if task.check_mode else task, groups)
+    if task.check_mode:
+        task = replace(task, vault=PredictedVault(task.vault, {}))
+    work = _Round(task, groups)
+    outbox = Outbox(task.vault, directory, task.check_mode)
     if directory:
         work.take_replies(os.path.join(directory, "inbox"))
     work.take_objections()
@@ -100,9 +94,9 @@ def run(task: ControllerTask) -> dict:
         work.retire_revisions()
         work.retire()
     work.note_alarms()
-    letters = work.write_letters(directory)
+    letters = work.write_letters(outbox)
     work.note_agents()
-    return work.make_result(letters, directory)
+    return work.make_result(letters, outbox)
 
 
 def _choose_directory(task: ControllerTask) -> str | None:
@@ -318,45 +312,12 @@ class _Round:
             self._done.append(f"Destroyed the old shares of {count_keys(count)}. {_BACKUPS}")
         return bool(count)
 
-    def write_letters(self, directory: str | None) -> list[dict]:
-        """A row for each open letter. An unanswered one stays as it is: new keys join the next round."""
-        vault, files = self._task.vault, _list_outbox(directory)
-        earlier = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(vault)}
-        rows = {}
-        for (to, step), scope in sorted(self._agenda.wanted.items(), key=lambda item: item[0][0].name):
-            sent = earlier.get((to, step))
-            own = files.get(sent.letter_id[:12], []) if sent else []
-            if sent is None or (directory and (not _is_whole(own) or sent.state == FAILED)):
-                sent, own = self._write_letter(directory, to, step, scope, sent)
-            rows[sent.letter_id] = {
-                **sent.describe(),
-                "files": own,
-                "new": own != files.get(sent.letter_id[:12], []),
-                "optional": (to, step) in self._agenda.optional,
-            }
-        self._has_new_letters = mailbox.publish(vault, rows) or any(row["new"] for row in rows.values())
-        for name in files.keys() - {letter_id[:12] for letter_id in rows} if not self._task.check_mode else ():
-            for path in files[name]:
-                _files.remove(path)
-        return list(rows.values())
+    def write_letters(self, outbox: Outbox) -> list[dict]:
+        """Return a row for each open letter."""
+        letters, self._has_new_letters = outbox.write(self._agenda.wanted, self._agenda.optional)
+        return letters
 
-    def _write_letter(
-        self, directory: str | None, to: Addressee, step: Step, scope: Scope, sent: SentLetter | None
-    ) -> tuple[SentLetter, list[str]]:
-        objects = excerpts.read(self._task.vault, to, step, scope) if directory else {}
-        contents = hash_contents(objects) if directory else ""
-        if sent is None or sent.letter.contents != contents:
-            letter = Letter(to, step, times.write_time(times.now()), os.urandom(16).hex(), contents)
-            sent = SentLetter(letter.make_id(), letter)
-            self._task.vault.create({paths.letter(sent.letter_id): letter.dump()})
-        if not directory or self._task.check_mode:
-            return sent, []
-        name = sent.letter.make_file_name()
-        greeting = f"For {to.name}. Save this text in a file, and run: keyops-agent answer FILE"
-        message = Message(sent.letter.dump(), objects)
-        return sent, armour.write(armour.LETTER, message, f"{directory}/outbox/{name}.letter", greeting)
-
-    def make_result(self, letters: list[dict], directory: str | None) -> dict:
+    def make_result(self, letters: list[dict], outbox: Outbox) -> dict:
         agenda, check_mode = self._agenda, self._task.check_mode
         problems = [*self._problems, *agenda.problems]
         awaited = [row for row in letters if not row["optional"]]
@@ -365,39 +326,9 @@ class _Round:
         codes = {} if check_mode else {what: spoken_code.write(digest) for digest, what in agenda.codes.items()}
         lines = [f"{'(check mode) ' if check_mode else ''}{text}" for text in self._done]
         lines += [f"Plan: {text}" for text in agenda.plan]
-        for row in letters:
-            lines += [
-                mailbox.write_line(row),
-                *(f"  {'send' if row['new'] else 'sent'}: {path}" for path in row["files"]),
-            ]
-        if any(row["state"] == DECLINED and row["step"] in ("repair", "reshare") for row in letters):
-            lines.append(
-                "If the recipient or the prover has declined, set another in the group (docs/reference/agents.md)."
-            )
-        lines += [f"Code for {what}; tell it by telephone: {code}" for what, code in codes.items()]
-        if letters and check_mode:
-            lines.append("(check mode) No letter was written. Run without --check to write the new ones.")
-        elif letters:
-            lines.append(f"Save the replies in {directory}/inbox." if directory else "Each runs: keyops-agent answer")
-        if letters and directory:
-            misplaced = sorted(Path(directory, "outbox").glob("*.reply*.txt"))
-            lines += [f"{path} is a reply. Move it to the inbox." for path in misplaced]
+        lines += outbox.describe(letters, codes)
         converged = not (awaited or problems or agenda.completions)
         lines += [*agenda.remarks, *problems, *(["The vault and the inventory agree."] if converged else [])]
         changed = bool(self._done) or self._has_new_letters or self._has_new_notes
         result = {"changed": changed, "converged": converged, "results": letters, "problems": problems}
         return {**result, "codes": codes or None, "lines": list(map(show, lines)), "warnings": self._warnings}
-
-
-def _list_outbox(directory: str | None) -> dict[str, list[str]]:
-    """The files of letters, by the beginning of their IDs."""
-    files: dict[str, list[str]] = {}
-    for path in sorted(Path(directory, "outbox").glob("*.txt")) if directory else ():
-        if match := _OWN_FILE.fullmatch(path.name):
-            files.setdefault(match[1], []).append(str(path))
-    return files
-
-
-def _is_whole(files: Sequence[str]) -> bool:
-    match = _OWN_FILE.fullmatch(files[0]) if files else None
-    return bool(match and len(files) == int(match[2] or 1))

@@ -216,7 +216,7 @@ def _read_existing(
         return existing, read(existing.content)
     except FormatError as error:
         raise FileError(
-            f"{path}: {error}; it is not overwritten. Give another path, or move it away: it may be the only copy of a key"
+            f"{path}: {error}; it is not overwritten, and may be the only copy of a key. Give another path"
         ) from error
 
 

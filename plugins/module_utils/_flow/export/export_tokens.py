@@ -113,8 +113,8 @@ class Cards:
             ):
                 raise KeyExists(
                     f"the token has another key {key.label!r} (ID {key.object_id}), which is not overwritten; give "
-                    "another object= or id=, or first remove that key with private_key, which refuses if it is the only "
-                    "usable copy of a decryption key"
+                    "another object= or id=, or first remove that key with private_key, which refuses if it is the "
+                    "only usable copy of a decryption key"
                 )
 
     def _require_safe(self, wish: Wish, token: OpenToken) -> None:

@@ -63,6 +63,7 @@ def _world(enrolled: story.Scene, tmp_path_factory: pytest.TempPathFactory) -> I
     world = World(scene, scene.machine("mail1"))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(story, "open_vault", lambda *arguments, **_more: world.vault)
+        patch.setattr(story, "find_path_to_create", lambda _options: None)
         _make_keys(world)
         _ask_and_approve(world)
         world.objects = world.vault.read(path for folder in paths.FOLDERS for path in world.vault.list(f"{folder}/"))

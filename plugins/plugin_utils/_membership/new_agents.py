@@ -1,0 +1,62 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Finds the agents to whom archiving would give shares of existing keys before their handover is complete."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import find_new_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass
+class UnconfirmedAgents:
+    """The new agents whose handover is not complete.
+
+    Attributes:
+        declined: by agent ID, the cause and the remedy for each one whose handover was declined.
+        warnings: one for each of them, declined or pending.
+    """
+
+    declined: dict[str, str] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
+
+
+def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysInVault) -> UnconfirmedAgents:
+    """Look up the handovers of the groups' agents who have no share of one of these keys."""
+    names = {agent.agent_id: agent.name for group in groups for agent in group.agents}
+    new = {agent_id for key_id in known.revisions for agent_id in find_new_agents(key_id, known, names)}
+    found = UnconfirmedAgents()
+    for agent_id, handover in sorted(handover_states.read(vault, new).items()):
+        if handover.state == DECLINED:
+            found.declined[agent_id] = _describe_declined(names[agent_id], handover.detail)
+            found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
+        elif handover.state == handover_states.PENDING:
+            found.warnings.append(_describe_pending(names[agent_id]))
+    return found
+
+
+def _describe_declined(agent: str, detail: str) -> str:
+    """Return the cause and the remedy for a new agent who gets no shares of archived keys."""
+    return (
+        f"the handover to the new agent {agent!r} was declined ({show(detail)}). New keys are still archived to this "
+        "agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter answered again, or "
+        "have the agent enrol with new keys, and run the playbook agents"
+    )
+
+
+def _describe_pending(agent: str) -> str:
+    """Return the warning about a new agent who gets shares before their handover is complete."""
+    return (
+        f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
+        "gives them shares of existing keys all the same. Complete the handover with the playbook agents"
+    )
