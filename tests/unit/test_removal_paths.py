@@ -1,0 +1,355 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""No code can destroy the last copy of a private key without key_removal.py.
+
+Every function that removes or overwrites a file or a token object is listed here with the reason why it is safe.
+"""
+
+from __future__ import annotations
+
+import ast
+import functools
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+ROOT = Path(__file__).resolve().parents[2]
+KEY_REMOVAL = "module_utils/_flow/key_removal.py"
+
+#: Functions that remove or overwrite, and helpers that do so for any caller.
+DESTRUCTIVE = re.compile(
+    r"""(.*\.)?(
+        _files\.(remove|replace|replace_all)
+        | os\.(remove|removedirs|rename|renames|replace|truncate|ftruncate|O_TRUNC)
+        | shutil\.(?!which$)\w+
+        | importing\.remove | rotation_files\.move | calls\.init_token
+        | destroy_object
+    ) | .+\.(unlink|destroy|write_bytes|write_text) | (?!.*\buri\.).+\.rename""",
+    re.VERBOSE,
+)
+
+PRIMITIVE = "a primitive, whose callers are listed"
+STATE = "its own file in a state directory, which holds no archived key"
+TEMPORARY = "a temporary or lock file that the collection has created"
+VAULT = "objects in the vault, which only a decision of the agents destroys"
+DECRYPTED = "decrypted data that this module has written, or its report"
+CERTIFICATE = "a certificate or CSR at a name that the rotation derives"
+NEW_OBJECT = "a token object that this call has just created, and that was never used"
+FRAGMENT = "a public key, a certificate, or an unusable fragment that an interrupted run has left"
+NO_KEY = "refuses a destination that holds a key (test_key_as_destination.py)"
+OWN_FORMAT = "refuses a destination that is not an earlier output"
+OWN_NAME = "a file whose name and ending the collection chooses"
+
+#: By file and function, why it cannot destroy the last copy of a decryption key.
+SAFE = {
+    "agent/keyops_agent/enrolment.py": {"generate_keys": OWN_NAME, "renew": OWN_NAME, "write_public_file": OWN_NAME},
+    "agent/keyops_agent/passphrases.py": {
+        "change": "writes the same keys under a new passphrase, and commits before it removes the copies",
+        "settle": "writes the same keys under a new passphrase, and commits before it removes the copies",
+    },
+    "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME},
+    "module_utils/_ca/crl.py": {"Crl.write": OWN_NAME},
+    "module_utils/_data/earlier_outcomes.py": {"forget": STATE, "write": STATE},
+    "module_utils/_data/efs/efs_decryption.py": {"Writer._finish": DECRYPTED, "Writer._write_content": DECRYPTED},
+    "module_utils/_data/folder_outputs.py": {"_write_group": DECRYPTED, "write_outputs": DECRYPTED},
+    "module_utils/_data/mail/maildir.py": {"_compare_existing": DECRYPTED},
+    "module_utils/_data/progress.py": {"Progress.__exit__": STATE, "Progress._write": STATE},
+    "module_utils/_data/sealed/sealed_folder.py": {"_write_list": DECRYPTED, "seal": DECRYPTED},
+    "module_utils/_data/streamed_output.py": {
+        "Output.name": DECRYPTED,
+        "Output.restart": DECRYPTED,
+        "written": DECRYPTED,
+    },
+    "module_utils/_data/unpacked.py": {"_sweep": TEMPORARY, "hidden_folder": TEMPORARY},
+    "module_utils/_drafts.py": {"Draft.close": TEMPORARY, "Draft.rename": PRIMITIVE},
+    "module_utils/_exports.py": {"write": STATE},
+    "module_utils/_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
+    "module_utils/_flow/certify/csr.py": {"_carry_out": NO_KEY},
+    "module_utils/_flow/certify/installed_certificates.py": {"store": STATE},
+    "module_utils/_flow/certify/kept_requests.py": {"KeptRequests.forget": STATE, "KeptRequests.keep": STATE},
+    "module_utils/_flow/certify/key_certificate.py": {
+        "_write": NO_KEY,
+        "run": "a CA's reply at a name that the collection derives, after it was evaluated",
+    },
+    "module_utils/_flow/certify/key_services.py": {"_compare": STATE, "run": NO_KEY},
+    "module_utils/_flow/certify/refused_replies.py": {"forget": STATE, "keep": STATE},
+    "module_utils/_flow/certify/requester_certificate.py": {"run": "replaces only a self-signed certificate"},
+    "module_utils/_flow/certify/webroot_challenges.py": {"publish": "ACME challenges", "withdraw": "ACME challenges"},
+    "module_utils/_flow/decrypt/data_report.py": {"Report._note": STATE, "Report.forget": STATE},
+    "module_utils/_flow/decrypt/single_outputs.py": {"create": DECRYPTED},
+    "module_utils/_flow/export/export_tokens.py": {
+        "Cards.write": "fragments, and the new copy of a key whose source still exists"
+    },
+    "module_utils/_flow/export/key_export.py": {"_write": NO_KEY},
+    "module_utils/_flow/generate/keys_on_tokens.py": {
+        "Tokens._check_labels": NEW_OBJECT,
+        "Tokens._find_replaced": STATE,
+        "Tokens._heal": "fragments, and completes a replacement that had a permit and was interrupted",
+        "Tokens._put": STATE,
+        "Tokens.survey": FRAGMENT,
+    },
+    "module_utils/_flow/recover/keys_into_tokens.py": {"TokenPlaces.write": FRAGMENT, "_try": NEW_OBJECT},
+    "module_utils/_flow/recover/recovered_certificates.py": {
+        "write": "refuses a file that holds anything but certificates of the key"
+    },
+    "module_utils/_flow/rotate/host_retirement.py": {
+        "run": "the state directory; its requester's key only signs, and its ephemeral keys serve open requests"
+    },
+    "module_utils/_flow/rotate/key_rotation.py": {
+        "_keep_encoding": "writes the same key as DER",
+        "_remove_signing_key": CERTIFICATE,
+        "_switch": "the old key has its second name before the successor takes the first",
+    },
+    "module_utils/_flow/rotate/rotation_certificates.py": {
+        "bundle_next": "writes the same key together with its certificate",
+        "convert_next": CERTIFICATE,
+    },
+    "module_utils/_flow/rotate/rotation_files.py": {
+        "forget": STATE,
+        "keep": "replaces an identical copy with a hard link",
+        "move": PRIMITIVE,
+        "move_public": CERTIFICATE,
+        "write_begun": STATE,
+    },
+    "module_utils/_flow/rotate/rotation_notes.py": {"add": STATE},
+    "module_utils/_flow/rotate/rotation_on_tokens.py": {
+        "_give_label": "the same key exists under its new label",
+        "_remove_lone_half": FRAGMENT,
+        "_set_aside_parts": FRAGMENT,
+    },
+    "module_utils/_flow/tokens/hsm_certificate.py": {"_remove": "certificate objects"},
+    "module_utils/_flow/tokens/hsm_token.py": {
+        "_carry_out": "NOT checked: erases a token with objects, but only if destroy_objects has its serial number"
+    },
+    "module_utils/_flow/tokens/open_tokens.py": {"OpenToken.remove_leftovers": FRAGMENT},
+    "module_utils/_folders.py": {"_remove_unlocked": TEMPORARY},
+    "module_utils/_locks.py": {"_NamedLock.release": TEMPORARY, "_NamedLock.take": TEMPORARY},
+    "module_utils/_receipts.py": {"write_receipts": STATE},
+    "module_utils/_recovery/open_requests.py": {
+        "remove": "the ephemeral key of a recovery request, which can be repeated",
+        "save": "the ephemeral key of a recovery request, which can be repeated",
+    },
+    "module_utils/_tokens/claims.py": {"_copies": NEW_OBJECT},
+    "module_utils/_tokens/importing.py": {"remove": NEW_OBJECT, "write": NEW_OBJECT},
+    "module_utils/_tokens/key_pairs.py": {
+        "CardDraft._destroy": NEW_OBJECT,
+        "Draft._destroy": NEW_OBJECT,
+        "destroy": PRIMITIVE,
+        "destroy_object": PRIMITIVE,
+    },
+    "module_utils/_tokens/leftovers.py": {"remove_unwritten": FRAGMENT},
+    "module_utils/_tokens/probe.py": {"_Keys.destroy": NEW_OBJECT, "probe": NEW_OBJECT},
+    "module_utils/_tokens/probed.py": {"read_findings": STATE},
+    "module_utils/_tokens/renaming.py": {"_copy": NEW_OBJECT, "rename": "the same key exists under its new label"},
+    "module_utils/_tokens/unwrapping.py": {
+        "_check_one_time_key": NEW_OBJECT,
+        "make_one_time_key": NEW_OBJECT,
+        "remove_one_time_keys": "the ephemeral key of a recovery request, which can be repeated",
+        "restore": NEW_OBJECT,
+    },
+    "plugin_utils/_ansible/job_statistics.py": {"Statistics.write": OWN_NAME},
+    "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
+    "plugin_utils/_approvals/request_files.py": {"write_requests": OWN_NAME},
+    "plugin_utils/_archive/import_report.py": {"Report.finish": OWN_FORMAT},
+    "plugin_utils/_copies/vault_copy.py": {
+        "Copier._complete": "objects in the new vault that are destroyed in the old one",
+        "Copier._copy": "objects in the new vault that are destroyed in the old one",
+    },
+    "plugin_utils/_escrow/deposit_verification.py": {"_write_receipt": OWN_FORMAT},
+    "plugin_utils/_escrow/escrow_deposit.py": {"_remove": OWN_NAME, "run": OWN_FORMAT},
+    "plugin_utils/_incidents/key_compromise.py": {"_write_report": OWN_FORMAT},
+    "plugin_utils/_letters/armour.py": {"write": OWN_NAME},
+    "plugin_utils/_letters/recovery_agents.py": {
+        "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
+        "_Round.take_replies": "letters and replies",
+        "_Round.write_letters": "letters and replies",
+    },
+    "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
+    "plugin_utils/_log/known_heads.py": {"_remove": STATE},
+    "plugin_utils/_report/audit_files.py": {"write_files": OWN_NAME},
+    "plugin_utils/_report/key_adoption.py": {"run": OWN_NAME},
+    "plugin_utils/_retention/key_destruction.py": {"_destroy": VAULT, "_destroy_old_shares": VAULT, "run": OWN_FORMAT},
+    "plugin_utils/_status/archive_status.py": {"_write": OWN_FORMAT},
+    "plugin_utils/_vault/carried.py": {"open_request.save": OWN_NAME},
+    "plugin_utils/_vault/named.py": {"NamedVault._destroy": PRIMITIVE},
+    "plugin_utils/_vault/servers/token_cache.py": {"_write": TEMPORARY},
+}
+
+#: By file and name, why a task that removes files cannot destroy the last copy of a decryption key.
+SAFE_TASKS = {
+    ("playbooks/drill.yml", "Delete the key file"): "a test key that encrypts nothing, and has just been archived",
+    ("roles/schedule/tasks/remove.yml", "Remove obsolete units and crontabs"): OWN_NAME,
+    ("roles/schedule/tasks/remove.yml", "Remove configurations and metrics of jobs that are absent"): OWN_NAME,
+}
+
+
+def _read_imports(tree: ast.AST) -> dict[str, str]:
+    imports = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            imports.update({alias.asname or alias.name: alias.name for alias in node.names})
+        elif isinstance(node, ast.ImportFrom):
+            imports.update({alias.asname or alias.name: f"{node.module}.{alias.name}" for alias in node.names})
+    return imports
+
+
+def _walk(node: ast.AST, scope: str = "") -> Iterator[tuple[str, ast.AST]]:
+    """Yield each node with the qualified name of the function or class that contains it."""
+    for child in ast.iter_child_nodes(node):
+        yield scope, child
+        if isinstance(child, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+            yield from _walk(child, f"{scope}.{child.name}".lstrip("."))
+        else:
+            yield from _walk(child, scope)
+
+
+def _resolve(node: ast.AST, imports: dict[str, str]) -> str:
+    if isinstance(node, ast.Attribute):
+        return f"{_resolve(node.value, imports)}.{node.attr}"
+    if isinstance(node, ast.Name):
+        return imports.get(node.id, node.id)
+    return "?"
+
+
+def _list_references(source: str) -> list[tuple[str, str, bool]]:
+    """Return the scope and the full name of everything that is called or passed on, and whether it is called."""
+    tree = ast.parse(source)
+    imports = _read_imports(tree)
+    called = {node.func for node in ast.walk(tree) if isinstance(node, ast.Call)}
+    references = []
+    for scope, node in _walk(tree):
+        if isinstance(node, (ast.Attribute, ast.Name)):
+            references.append((scope, _resolve(node, imports), node in called))
+    return references
+
+
+@functools.cache
+def _read_sources() -> dict[str, str]:
+    paths = [*(ROOT / "plugins").rglob("*.py"), *(ROOT / "agent/keyops_agent").rglob("*.py")]
+    return {str(path.relative_to(ROOT)).removeprefix("plugins/"): path.read_text() for path in paths}
+
+
+@functools.cache
+def _read_references() -> list[tuple[str, str, str, bool]]:
+    return [(file, *reference) for file, source in _read_sources().items() for reference in _list_references(source)]
+
+
+def _find_destructive() -> set[tuple[str, str]]:
+    return {(file, scope) for file, scope, name, _is_called in _read_references() if DESTRUCTIVE.fullmatch(name)}
+
+
+def _find_callers(function: str) -> set[tuple[str, str]]:
+    callers = set()
+    for file, scope, name, is_called in _read_references():
+        if is_called and f".{name}".endswith(f".{function}"):
+            callers.add((file, scope))
+    return callers
+
+
+def _list_safe() -> set[tuple[str, str]]:
+    return {(file, function) for file, functions in SAFE.items() for function in functions}
+
+
+def test_code_that_destroys_is_in_key_removal_or_has_a_reason():
+    outside = {(file, scope) for file, scope in _find_destructive() if file != KEY_REMOVAL}
+    assert sorted(outside - _list_safe()) == []
+
+
+def test_no_reason_is_stale():
+    assert sorted(_list_safe() - _find_destructive()) == []
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "from a import _files\n_files.remove(path)",
+        "from a import _files as files\nfiles.replace_all(new)",
+        "from a._files import replace as write\nwrite(new)",
+        "from a import _files\nwrite = _files.replace",
+        "import os as system\nsystem.remove(path)",
+        "from os import unlink\nunlink(path)",
+        "from shutil import move\nmove(old, new)",
+        "Path(path).unlink()",
+        "path.rename(other)",
+        "from a.key_pairs import destroy\ndestroy(pair)",
+        "found[0].handle.destroy()",
+    ],
+)
+def test_the_search_finds_other_spellings(source):
+    assert any(DESTRUCTIVE.fullmatch(name) for _scope, name, _is_called in _list_references(source))
+
+
+def test_only_authorize_creates_a_permit():
+    assert _find_callers("Permit") == {(KEY_REMOVAL, "authorize")}
+
+
+def test_each_function_of_key_removal_that_destroys_checks_its_permit():
+    destructive = {(file, scope) for file, scope in _find_destructive() if file == KEY_REMOVAL}
+    assert destructive <= _find_callers("_require_same_key")
+
+
+def test_only_private_key_authorizes_with_a_confirmation():
+    confirming = set()
+    for file, _scope in _find_callers("authorize"):
+        for scope, node in _walk(ast.parse(_read_sources()[file])):
+            is_authorize = isinstance(node, ast.Call) and ast.unparse(node.func).endswith("authorize")
+            if is_authorize and not ast.unparse(node).endswith("confirmed={})"):
+                confirming.add((file, scope))
+    assert confirming == {("module_utils/_flow/generate/private_key.py", "_add_permit")}
+
+
+def test_only_removal_check_supplies_the_confirmation():
+    senders = set()
+    for file, source in _read_sources().items():
+        if re.search(r"call\(\s*\"confirmed\"", source):
+            senders.add(file)
+    controller = "plugin_utils/_keys/private_key.py"
+    assert senders == {controller}
+
+    assigned = []
+    sent = []
+    for _scope, node in _walk(ast.parse(_read_sources()[controller])):
+        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "confirmed":
+            assigned.append(ast.unparse(node.value).partition("(")[0])
+        if isinstance(node, ast.Dict):
+            sent += [ast.unparse(value) for key, value in zip(node.keys, node.values) if _is_confirmed(key)]
+    assert assigned == ["removal_check.confirm"]
+    assert sent == ["confirmed"]
+
+
+def _is_confirmed(key: ast.AST | None) -> bool:
+    return isinstance(key, ast.Constant) and key.value == "confirmed"
+
+
+def _walk_mappings(value: object) -> Iterator[dict]:
+    if isinstance(value, dict):
+        yield value
+        yield from _walk_mappings(list(value.values()))
+    elif isinstance(value, list):
+        for item in value:
+            yield from _walk_mappings(item)
+
+
+def _removes_files(task: dict) -> bool:
+    for action, arguments in task.items():
+        module = str(action).removeprefix("ansible.builtin.")
+        text = str(arguments)
+        if module == "file" and re.search(r"state\W+(absent|\{\{)|'state': ['\"]\{\{", text):
+            return True
+        if module in ("command", "shell", "raw", "script") and re.search(r"\b(rm|mv|shred|unlink)\b|-delete", text):
+            return True
+    return False
+
+
+def test_each_task_that_removes_files_has_a_reason():
+    found = set()
+    for path in (*(ROOT / "roles").rglob("*.yml"), *(ROOT / "playbooks").rglob("*.yml")):
+        for task in _walk_mappings(yaml.load(path.read_text(), yaml.CBaseLoader)):
+            if _removes_files(task):
+                found.add((str(path.relative_to(ROOT)), task.get("name")))
+    assert found == SAFE_TASKS.keys()
