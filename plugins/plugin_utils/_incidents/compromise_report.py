@@ -8,17 +8,29 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 Section = tuple[str, Sequence[str]]
 _SHOWN = 3
+_BEGINNING = b"Reason:\n"
+_LARGEST_REPORT = 256 * 1024 * 1024
 
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
     "with -e keyops_request_key_ids={}"
 )
+
+
+def check_destination(path: str) -> None:
+    """Raise an error unless the path is free or has an earlier report: a mistyped path must not cost a key."""
+    _files.check_target(path)
+    existing = _files.read_existing(path, _LARGEST_REPORT)
+    if existing is not None and existing.content and not existing.content.startswith(_BEGINNING):
+        raise OptionError(f"dest: {path} exists and is not the report of a compromise; choose another path")
 
 
 def write_lines(sections: Iterable[Section]) -> list[str]:

@@ -53,10 +53,13 @@ def run(task: ControllerTask) -> dict:
     host_keys.require_known(host, task.hosts, bool(own or state), "host")
     search = _read_search(params, known_state)
     keys_to_remove = retiring_keys.select(search, own, params["expendable"])  # 1
+    keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     unrecoverable = retiring_keys.list_unrecoverable(survey, own - present)
-    if params["found"] is not None:
-        retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, unrecoverable)  # 2
+    if params["found"] is not None:  # 2
+        # Once the retirement is recorded, the keys that are gone have passed this check, or were waived.
+        unchecked = [] if state == host_states.RETIRED else unrecoverable
+        retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, unchecked)
     retiring = ending_keys.RetiringHost(host, own, present, set(task.hosts) - {host})
     keys = ending_keys.find(task.vault, survey, retiring)
     revoked = _revoke(task, survey, keys.ending, search)  # 3

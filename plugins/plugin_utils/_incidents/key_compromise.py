@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
@@ -73,9 +74,7 @@ def run(task: ControllerTask) -> dict:
     return {
         "changed": changed or bool(revoked.new),
         "key_ids": sorted(key_ids | unknown),
-        "recoverable": sorted(
-            key_id for key_id in key_ids if key_id in survey.keys and survey.keys[key_id].is_recoverable
-        ),
+        "recoverable": sorted(_find_recoverable(survey, key_ids)),
         **{"fleet": fleet, "to_revoke": revoked.to_revoke, "left": left, "lines": lines},
     }
 
@@ -87,7 +86,7 @@ def _check_options(params: Mapping) -> None:
     if params["rebuilt"] and not params["host"]:
         raise OptionError("rebuilt: it requires host")
     if params["dest"]:
-        _files.check_target(os.path.abspath(params["dest"]))
+        compromise_report.check_destination(os.path.abspath(params["dest"]))
 
 
 def _read_certificate(path: str | None) -> list[KnownCertificate]:
@@ -244,7 +243,14 @@ def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, 
         for key in search.keys:
             if key.key_id in key_ids and key.reason_to_keep:
                 found.add(str(key.key_id))
-    return {key_id for key_id in found if key_id not in survey.keys or not survey.keys[key_id].is_recoverable}
+    return found - _find_recoverable(survey, found)
+
+
+def _find_recoverable(survey: Survey, key_ids: set[str]) -> set[str]:
+    """Return the keys that today's agents can recover, without counting agents whom the vault records as absent."""
+    roster = survey.roster.exclude_absent()
+    archived = key_ids & survey.keys.keys()
+    return {key_id for key_id in archived if assessment.assess(survey.keys[key_id].key, roster).is_recoverable}
 
 
 def _write_report(

@@ -14,8 +14,13 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -62,6 +67,32 @@ def _find_rotated(key: FoundKey, declared: Sequence[FoundKey]) -> FoundKey | Non
     return None
 
 
+def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]) -> list[KeyToRemove]:
+    """Return the predecessors of the declared keys on tokens, which a search of the host's files does not find.
+
+    They come from the vault's notes of rotations. Their rows are empty, so only private_key checks their removal.
+    """
+    on_tokens = {item.key.path: item for item in selected if item.key.is_declared and reference.is_token(item.key.path)}
+    if not on_tokens:
+        return []
+    notes = [note for note in key_notes.read_replacements(vault, (), host) if note["key"] in on_tokens]
+    key_ids = {note["key_id"] for note in notes}
+    # A rotation destroys a signing key. An archived key that the vault no longer expects here was removed.
+    archived = {key_id for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
+    gone = signing_register.find_registered(vault, key_ids) | (
+        archived - set(places.find_expected(vault, host).values())
+    )
+    known = gone.union(item.key.key_id or "" for item in selected)
+    old_keys = []
+    for note in notes:
+        if note["key_id"] not in known:
+            item = on_tokens[note["key"]]
+            label = rotation_files.old_of(reference.parse(note["key"]).uri.label, note["key_id"])
+            old = FoundKey(uri.rename(note["key"], label), note["key_id"], is_declared=False, row={})
+            old_keys.append(KeyToRemove(old, item.declared, item.is_waived))
+    return old_keys
+
+
 def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
     """Describe the archived keys among these that today's agents cannot recover, each with its remedy."""
     lines = []
@@ -87,7 +118,7 @@ def require_recoverable(
         unrecoverable: the result of ``list_unrecoverable`` for the host's keys that were not found on it. The host may
             have a copy that the search has missed.
     """
-    removals = [_make_removal(item) for item in keys if item.key.key_id]
+    removals = [_make_removal(item) for item in keys if item.key.key_id and item.key.row]
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
     for item in keys:
         if not item.key.key_id:

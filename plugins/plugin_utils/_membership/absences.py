@@ -64,11 +64,13 @@ def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[byte
     absence = None
     for content in contents:
         note = notes.load(content, _FORMAT, _MEMBERS)
+        # A further note never moves the time back, or an old proof could cancel a valid note.
+        since = absence.since if absence else ""
         if note is None or note["state"] not in (LOST, LEFT, FAILED, _PROVEN):
-            absence = Absence(LOST, since="")
+            absence = Absence(LOST, since)
         elif note["state"] != _PROVEN:
             # No proof could follow a note that is dated in the future.
-            absence = Absence(note["state"], note["created"] if note["created"] <= now else "")
+            absence = Absence(note["state"], max(since, note["created"]) if note["created"] <= now else since)
         elif absence and absence.is_cancelled_by(_verify(note["proof"], agent_id, signing_certificate)):
             absence = None
     return absence

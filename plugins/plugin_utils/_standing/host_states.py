@@ -22,9 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 COMPROMISED, RETIRED, REBUILT = "compromised", "retired", "rebuilt"
 _FORMAT, _MEMBERS = "keyops-host-state/1", ("host", "state", "reason")
+_REBUILT = "-e keyops_rebuilt=true -e keyops_reason=REASON"
 _REMEDIES = {
-    COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} -e keyops_rebuilt=true",
-    RETIRED: "To use the name again, run retire_host with -e keyops_host={0} -e keyops_rebuilt=true",
+    COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} " + _REBUILT,
+    RETIRED: "To use the name again, run retire_host with -e keyops_host={0} " + _REBUILT,
 }
 
 

@@ -107,12 +107,12 @@ def add_replacements(vault: Vault, host: str, rows: Iterable[Mapping]) -> None:
     )
 
 
-def read_replacements(vault: Vault, key_ids: Collection[str]) -> list[dict[str, str]]:
-    """``key_id``, ``host``, ``key`` and ``successor`` of each rotation that replaced one of these keys."""
+def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[dict[str, str]]:
+    """``key_id``, ``host``, ``key`` and ``successor`` of each rotation of one of these keys, or on this host."""
     found = notes.read(
-        vault, _select(vault, paths.REPLACED_KEYS, key_ids, None), _REPLACED, ("key_id", "host", "key", "successor")
+        vault, _select(vault, paths.REPLACED_KEYS, key_ids, host), _REPLACED, ("key_id", "host", "key", "successor")
     )
-    return [note for note in found if note["key_id"] in key_ids]
+    return [note for note in found if note["key_id"] in key_ids or note["host"] == host]
 
 
 def is_kept_for_reading(key: str, key_id: str) -> bool:
