@@ -1,0 +1,208 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A company whose agents are lost and replaced, with a clock that the test moves."""
+
+from __future__ import annotations
+
+import datetime
+import shlex
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+import company
+import pytest
+import story
+from made_keys import make_certificate
+from post import Post
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, retired_revisions, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+_NAMES = ("anna", "ben", "carl", "dora", "emil", "finn", "gina", "hugo", "nina", "otto")
+_WITH_LAYER = ("pia", "quinn", "rosa", "sam")
+
+
+def enrol(directory: Path) -> dict[str, story.Agent]:
+    """Return agents whose certificates outlast every waiting period, and create the officer's key."""
+    people = {}
+    for name in (*_NAMES, *_WITH_LAYER):
+        own = directory / name
+        own.mkdir(mode=0o700, parents=True)
+        for kind, usage in (("encryption", "keyAgreement"), ("signing", "digitalSignature")):
+            make_certificate(own / f"{kind}.key", own / f"{kind}.pem", f"{name} {kind}", "EC:P-256", usage, days=900)
+        people[name] = story.Agent(name, own)
+    for name in _WITH_LAYER:
+        people[name].make_post_quantum_key()
+    make_certificate(
+        directory / "officer.key", directory / "officer.pem", "officer", "EC:P-256", "digitalSignature", 900
+    )
+    return people
+
+
+class Clock:
+    """The product's clock, which advances only when the test says so."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        # It starts ahead, so that certificates that the test creates later are already valid.
+        self.now = times.now() + datetime.timedelta(days=1)
+        monkeypatch.setattr(times, "now", lambda: self.now)
+
+    def advance(self, days: int = 0, seconds: int = 0) -> None:
+        """Move it forward."""
+        self.now += datetime.timedelta(days=days, seconds=seconds)
+
+
+class Firm(company.Company):
+    """``successors`` has the lost agents of the group ``office`` who were replaced in the inventory."""
+
+    def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
+        super().__init__(directory, people, escrow)
+        self.successors: dict[str, str] = {}
+
+    def group(self, name: str) -> dict:
+        """Return one item of ``recovery_groups``."""
+        group = super().group(name)
+        if name == "office" and self.successors:
+            group["lost"] += list(self.successors)
+            group["successors"] = dict(self.successors)
+        return group
+
+    def lose(self, **successors: str) -> None:
+        """Report agents as lost in the inventory, and replace them."""
+        for lost, successor in successors.items():
+            self.replace("office", lost, successor)
+        self.lost -= successors.keys()
+        self.successors.update(successors)
+
+    def put_back(self) -> None:
+        """Undo ``lose``."""
+        for lost, successor in self.successors.items():
+            self.replace("office", successor, lost)
+        self.successors = {}
+
+    def open(self) -> Vault:
+        """Open the vault for writing."""
+        return open_vault({"path": str(self.path)})
+
+    def read_all(self) -> dict[str, bytes]:
+        """Return the objects that a run could change."""
+        prefixes = ("records/", "shares/", "destroyed/", "decisions/", "approvals/", "events/", "freezes/", "requests/")
+        with self.open() as vault:
+            return vault.read(path for prefix in prefixes for path in vault.list(prefix))
+
+    def read_revisions(self, host: str = "mail1") -> list[Record]:
+        """Return the valid revisions of a host's key."""
+        key_id = self.key_ids[host]
+        with self.open() as vault:
+            return list(records.read_valid(vault, [key_id])[key_id])
+
+    def count_shares(self, revision: Record) -> int:
+        """Return how many shares of a revision are stored, with or without the post-quantum layer."""
+        with self.open() as vault:
+            return len(stored_shares.find(vault, retired_revisions.list_shares([revision])))
+
+    def count_first_shares(self, host: str = "mail1") -> int:
+        """Return how many shares of the first revision of a host's key are stored."""
+        return self.count_shares(self.read_revisions(host)[0])
+
+    def list_events(self, action: str) -> list[dict]:
+        """Return the events of one action, from a log that verifies."""
+        log = self.controller.run("lifecycle_log_info")
+        assert log["valid"]
+        return [event for event in log["events"] if event["action"] == action]
+
+    def list_findings(self) -> set[str]:
+        """Return the IDs of the audit's findings, apart from the one about missing post-quantum layers."""
+        options = {"gathered": {}, "recovery_groups": self.groups(), "expiring_within": "1d", "weak_keys": "off"}
+        audit = self.controller.run("fleet_audit", **options)["audit"]
+        return {row["id"] for row in audit["findings"]} - {"KL036"}
+
+    def sign_as_officer(self) -> dict[str, str]:
+        """Return the options with which the officer signs a decision."""
+        return {
+            "signing_key": f"{self._officer}.key",
+            "signing_certificate": Path(f"{self._officer}.pem").read_text(),
+        }
+
+
+class Officer(Post):
+    """``options`` are given to each run. Lost and ``silent`` agents never reply; no agent does ``ignored_steps``."""
+
+    def __init__(self, firm: Firm) -> None:
+        super().__init__(firm)
+        self.options: dict[str, object] = {}
+        self.silent: set[str] = set()
+        self.ignored_steps: set[str] = set()
+        self._spoken: list[str] = []
+
+    def run(self, **options: object) -> dict:
+        """Run the module of the playbook agents once."""
+        result = super().run(**{**self.options, **options})
+        self._spoken = list((result["codes"] or {}).values()) or self._spoken
+        return result
+
+    def reply(self, row: Mapping, *arguments: str) -> str:
+        """Have the addressee answer a letter, deliver the reply, and return what the agent saw."""
+        answered = self.answer(row["files"], *arguments)
+        # The officer may have several codes to read out.
+        for code in self._spoken:
+            if answered.exit_code:
+                self.codes["the officer"] = code
+                answered = self.answer(row["files"], *arguments)
+        assert answered.exit_code == 0, answered.output
+        self.deliver(answered.replies)
+        return answered.output
+
+    def find_letter(self, name: str, step: str = "decide") -> dict:
+        """Run once, and return the row of an agent's letter."""
+        (row,) = (row for row in self.run()["results"] if (row["agent"], row["step"]) == (name, step))
+        return row
+
+    def keep_letter(self, name: str) -> dict:
+        """Return the row of an agent's letter about a decision, with files that outlast later runs."""
+        row = self.find_letter(name)
+        copies = []
+        for path in map(Path, row["files"]):
+            copy = self.desk / path.name
+            copy.write_bytes(path.read_bytes())
+            copies.append(copy)
+        return {**row, "files": copies}
+
+    def settle(self) -> dict:
+        """Repeat the run while agents can answer letters, and return the last result."""
+        for _round in range(20):
+            result = self.run()
+            absent = self.silent | self.firm.lost | self.firm.successors.keys()
+            rows = [row for row in result["results"] if row["agent"] not in absent]
+            rows = [row for row in rows if row["step"] not in self.ignored_steps]
+            if not rows:
+                return result
+            for row in rows:
+                self.reply(row)
+        raise AssertionError(result["lines"])
+
+    def finish(self) -> dict:
+        """Settle, and require that the vault and the inventory agree."""
+        result = self.settle()
+        assert result["converged"], result["lines"]
+        return result
+
+
+def join(lines: Iterable[str]) -> str:
+    """Return wrapped lines as one line."""
+    return " ".join(" ".join(lines).split())
+
+
+def list_commands(status: Mapping) -> list[list[str]]:
+    """Return the playbook and the arguments of each next step of a status, apart from the drill."""
+    commands = []
+    for step in status["next"]:
+        words = shlex.split(step["command"] or "")
+        if words and words[3] != "keyops.lifecycle.drill":
+            commands.append([words[3].removeprefix("keyops.lifecycle."), *words[4:]])
+    return commands
