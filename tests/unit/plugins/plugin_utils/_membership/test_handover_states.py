@@ -1,0 +1,176 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Archiving a key again gives no shares to a new agent whose handover was declined, and warns while one is pending."""
+
+from __future__ import annotations
+
+import lost_quorum
+import pytest
+import story
+from lost_quorum import Firm, Officer, join
+
+
+@pytest.fixture(scope="module")
+def people(tmp_path_factory):
+    return lost_quorum.enrol(tmp_path_factory.mktemp("people"))
+
+
+@pytest.fixture
+def clock(people, monkeypatch):
+    return lost_quorum.Clock(monkeypatch)
+
+
+@pytest.fixture
+def firm(people, clock, tmp_path):
+    """The key of mail1 is archived to 2 of anna, ben and carl."""
+    made = Firm(tmp_path, people)
+    made.archive("mail1")
+    return made
+
+
+@pytest.fixture
+def officer(firm):
+    return Officer(firm)
+
+
+@pytest.fixture
+def pending(firm, officer):
+    """Dora has Anna's position in the inventory. Returns Anna's letter."""
+    firm.replace("office", "anna", "dora")
+    return officer.find_letter("anna", "hand_over")
+
+
+@pytest.fixture
+def declined(officer, clock, pending):
+    officer.reply(pending, "--decline", "wrong code")
+    officer.run()
+    clock.advance(seconds=60)
+
+
+def archive(firm, **options):
+    options = {"key_owner": "owner", "recovery_groups": firm.groups(), **options}
+    return firm.scene.archive(firm.scene.machine("mail1"), **options)
+
+
+def provision(firm, **options):
+    host = firm.scene.machine("mail1")
+    key = {"key": str(host.folder / "mail.key"), "usage": "key_agreement"}
+    lists = {"generate": [{**key, "algorithm": "ec-p256"}], "archive": [key], "request": []}
+    return host.run("provisioned_keys", key_owner="owner", recovery_groups=firm.groups(), **lists, **options)
+
+
+def list_agents(firm, host="mail1"):
+    groups = (group for revision in firm.read_revisions(host) for group in revision.groups)
+    return {agent.name for group in groups for agent in group.agents}
+
+
+def assert_archived_quietly(firm):
+    result = archive(firm)
+    assert not result["changed"]
+    assert "handover" not in join(result["warnings"])
+
+
+@pytest.mark.parametrize("run", [archive, provision])
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_after_a_decline_the_new_agent_gets_no_share(firm, declined, run, check_mode):
+    result = run(firm, check_mode=check_mode)
+    assert not result["changed"]
+    assert not result.get("failed")
+    assert "'dora' was declined (anna: wrong code)" in join(result["warnings"])
+    assert "dora" not in list_agents(firm)
+
+
+@pytest.mark.parametrize("run", [archive, provision])
+def test_a_pending_handover_gives_a_warning_whose_remedy_works(firm, officer, pending, run):
+    warnings = join(run(firm)["warnings"])
+    assert "'dora' is pending" in warnings
+    assert "Complete the handover with the playbook agents" in warnings
+    officer.finish()
+    assert_archived_quietly(firm)
+    assert not firm.recover(firm.path, "mail1", ["anna", "ben"])
+
+
+def test_a_decline_is_reported_also_if_the_key_was_archived_while_the_handover_was_pending(firm, officer, pending):
+    """A nightly archive usually runs before the agent has read the letter, so Dora already has a share."""
+    archive(firm)
+    officer.reply(pending, "--decline", "wrong code")
+    officer.run()
+    assert "'dora' was declined" in join(archive(firm)["warnings"])
+
+
+@pytest.mark.parametrize("change", ["repair", "resharing"])
+def test_other_declined_changes_give_the_new_agent_no_share(firm, officer, change):
+    if change == "repair":
+        firm.lose(anna="dora")
+    else:
+        firm.members["office"].append("dora")
+    officer.reply(officer.run()["results"][0], "--decline", "wrong code")
+    officer.run()
+    assert "'dora' was declined" in join(archive(firm)["warnings"])
+    assert "dora" not in list_agents(firm)
+
+
+def test_the_decline_outlasts_its_letter(firm, officer, declined):
+    firm.replace("office", "dora", "anna")
+    officer.finish()
+    firm.replace("office", "anna", "dora")
+    archive(firm)
+    officer.run()
+    archive(firm)
+    assert "dora" not in list_agents(firm)
+
+
+def test_a_new_key_is_archived_and_opens_no_way_for_existing_keys(firm, officer, declined):
+    firm.archive("mail2")
+    assert "dora" in list_agents(firm, "mail2")
+    officer.run()
+    archive(firm)
+    assert "dora" not in list_agents(firm)
+
+
+def test_a_new_certificate_is_added_without_a_share(firm, declined):
+    host = firm.scene.machine("mail1")
+    certificate = host.folder / "mail.pem"
+    extensions = ("-addext", "keyUsage=critical,keyAgreement", "-addext", "basicConstraints=CA:FALSE")
+    story.openssl("req", "-x509", "-key", host.folder / "mail.key", "-subj", "/CN=a", "-out", certificate, *extensions)
+    assert archive(firm, item={"certificate": str(certificate)})["changed"]
+    assert firm.read_revisions()[-1].certificates
+    assert "dora" not in list_agents(firm)
+
+
+def test_a_key_that_must_be_sealed_again_is_refused(firm, declined):
+    result = archive(firm, key_owner="another owner")
+    assert result["failed"]
+    assert result["results"][0]["refusal"]["class"] == "HandoverDeclinedRefused"
+    assert "dora" not in list_agents(firm)
+
+
+def test_replacing_the_wrong_agent_leads_to_success(firm, officer, declined):
+    assert "If the inventory has the wrong agent.yml, replace it" in join(archive(firm)["warnings"])
+    firm.replace("office", "dora", "emil")
+    officer.finish()
+    assert_archived_quietly(firm)
+    assert list_agents(firm) == {"anna", "ben", "carl", "emil"}
+
+
+def test_answering_the_letter_again_leads_to_success(firm, officer, pending, declined):
+    assert "have the letter answered again" in join(archive(firm)["warnings"])
+    officer.reply(pending)
+    officer.finish()
+    assert_archived_quietly(firm)
+    assert firm.recover(firm.path, "mail1", ["dora", "ben"])
+
+
+def test_enrolling_with_new_keys_leads_to_success(firm, officer, clock, declined, tmp_path):
+    assert "have the agent enrol with new keys, and run the playbook agents" in join(archive(firm)["warnings"])
+    firm.people = {**firm.people, "dora": story.make_agent(tmp_path / "again", "dora", "EC:P-256")}
+    clock.advance(days=1)
+    officer.finish()
+    assert_archived_quietly(firm)
+    assert firm.recover(firm.path, "mail1", ["dora", "ben"])
+
+
+def test_the_status_shows_the_decline(firm, declined):
+    assert "DECLINED: wrong code" in join(firm.read_status()["lines"])
