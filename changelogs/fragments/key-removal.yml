@@ -28,6 +28,9 @@ breaking_changes:
     Remove the setting from items where it was meant for a single run.
   - >-
     ``rotate`` destroys a replaced key in OpenSSH format once the services are notified, like any other signing key. Declare a nonsigning usage to keep it.
+  - >-
+    key_export - ``force`` no longer replaces an encrypted key file, unless this host exported it or the export's password decrypts it. Move the file away.
+  - key_compromise - ``dest`` (``keyops_compromise_report``) replaces only an earlier report. Choose another path.
 bugfixes:
   - >-
     retire_host - revokes only the certificates of keys that end with the host, not those that an enrolment station has delivered or a host has imported.

@@ -149,6 +149,10 @@ def retirement_wait(decision_id: str) -> str:
     return f"destroyed/wait/{decision_id}"
 
 
+def closed_retirement(decision_id: str) -> str:
+    return f"destroyed/closed/{decision_id}"
+
+
 def retirement_objection(decision_id: str) -> str:
     return f"destroyed/objection/{decision_id}"
 
@@ -156,8 +160,8 @@ def retirement_objection(decision_id: str) -> str:
 WRITE_OFFS = "destroyed/writeoff/"
 
 
-def write_off(key_id: str, sealed_key: str) -> str:
-    return f"{WRITE_OFFS}{key_id}/{sealed_key}"
+def write_off(key_id: str, sealed_key: str, number: int) -> str:
+    return f"{WRITE_OFFS}{key_id}/{sealed_key}/{number}"
 
 
 def decision(digest: str) -> str:

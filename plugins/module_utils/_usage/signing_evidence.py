@@ -57,7 +57,7 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
     """Return the signing usage that the key, a certificate, a CSR or the task states explicitly; otherwise None.
 
     A missing key usage, or a mark that allows everything, also refuses a key, but does not show that it signs. Neither
-    does a declared usage that the key or its receipt contradicts: that is a mistake in the task.
+    does a declared usage that the key, its receipt or a certificate contradicts: that is a mistake in the task.
     """
     facts = evidence.facts
     if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
@@ -66,7 +66,7 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
     for usage in ("certificate_signing", "signature"):
         if bits.intersection(USAGE_BITS[usage]):
             return usage
-    is_contradicted = facts.bound_usage in _algorithms.NONSIGNING or evidence.receipt_usage is not None
+    is_contradicted = facts.bound_usage in _algorithms.NONSIGNING or evidence.receipt_usage is not None or bool(bits)
     if evidence.declared_usage in _algorithms.SIGNING and not is_contradicted:
         return evidence.declared_usage
     return None

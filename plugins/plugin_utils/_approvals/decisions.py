@@ -91,14 +91,17 @@ def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
     return bool(revisions) and all(agreed)
 
 
-def describe_missing(poll: Poll, revisions: Iterable[Record]) -> str:
+def describe_missing(poll: Poll, revisions: Sequence[Record]) -> str:
     """Who has yet to approve, for the first of these revisions that is not decided; any of its groups will do."""
     groups = next((revision.groups for revision in revisions if not is_decided(poll, [revision])), ())
     tallies = ((group.name, count_votes(group, poll)) for group in groups)
-    return " or ".join(
+    missing = " or ".join(
         f"{tally.missing} more of {name} ({', '.join(agent.name for agent in tally.awaited)})"
         for name, tally in tallies
     )
+    if len({revision.sealed_key for revision in revisions}) > 1:
+        return f"{missing}; if too many of them are lost, the playbook agents must first retire their old revision"
+    return missing
 
 
 def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes) -> None:

@@ -54,7 +54,7 @@ def _approve(task: ControllerTask) -> dict:
         for key_id, approval in reply.relay["approvals"].items():
             envelope = canonical.decode(approval["envelope"])
             create_approval(task.vault, request_id, key_id, approval["agent_id"], envelope)
-    return add_warnings(reply.raw, [*known.problems, *alarms.list_warnings(task.vault, key_ids)])
+    return add_warnings(reply.raw, [*known.problems, *alarms.list_warnings(alarms.read(task.vault, key_ids))])
 
 
 def _call(task: ControllerTask, relay: dict, known: vault_contents.VaultContents) -> HostReply:

@@ -45,13 +45,14 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: s
     present = _name_agents(
         revision for key_id, series in sound.items() for revision in series if revision.number not in superseded[key_id]
     )
+    alarm_notes = alarms.make_objects(alarms.read_with_log(source, key_ids))
     files = []
     for number, name in enumerate(names, start=1):
         vault.objects = {}
         vault.read([paths.request(request_id)])
         event_log.read_head(vault)
         vault_contents.read(vault, request_id, key_ids, for_agent=name)
-        alarms.read(vault, key_ids)
+        vault.objects.update(alarm_notes)
         shown = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
         path = os.path.join(folder, f"{request_id[:8]}-{shown}{carried.REQUEST}")
         files.append(_files.NewFile(path, carried.dump(vault.objects)))

@@ -59,7 +59,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
     handover_completion,
     handover_states,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import key_destruction, share_protection
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import (
+    key_destruction,
+    retirement_waits,
+    share_protection,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
@@ -93,6 +97,7 @@ def run(task: ControllerTask) -> dict:
         work.add_layers()
         work.retire_revisions()
         work.retire()
+    work.close_outdated()
     work.note_alarms()
     letters = work.write_letters(outbox)
     work.note_agents()
@@ -216,9 +221,8 @@ class _Round:
                 self._destroy_revisions(found)
             elif found.is_verified and not found.wait.is_started:
                 self._done.append(revision_retiring.start_wait(vault, self._task.log, found))
-        if len(self._done) == steps:
-            return
-        self._agenda = self._read()
+        if len(self._done) > steps:
+            self._agenda = self._read()
         if (
             not self._task.check_mode
             and not self._problems
@@ -233,22 +237,30 @@ class _Round:
         known_heads.require_current(self._task.vault, key_destruction.read_expected_heads(self._task.params))
         everything = (revision for each in self._agenda.survey.keys.values() for revision in each.key.revisions)
         done = revision_retiring.destroy(self._task.vault, destroyer, self._task.log, found, everything)
-        self._done.append(f"{done} {_BACKUPS}")
+        if done:
+            self._done.append(f"{done} {_BACKUPS}")
 
     def note_alarms(self) -> None:
         """Give alarms that only the log has a note, so that letters and recovery requests show them."""
         logged = self._agenda.logged_alarms
         archived = {key_id: logged[key_id] for key_id in logged.keys() & self._agenda.survey.keys.keys()}
-        self._has_new_notes |= alarms.add(self._task.vault, archived)
+        self._has_new_notes |= alarms.add_logged(self._task.vault, archived)
+
+    def close_outdated(self) -> None:
+        """End the waits and the write-offs whose reason has gone."""
+        vault = self._task.vault
+        current = {found.decision_id for found in self._agenda.revision_retirements}
+        self._has_new_notes |= retirement_waits.close_others(vault, current)
+        self._done += writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
 
     def note_agents(self) -> None:
         vault = self._task.vault
         survey = self._agenda.survey
-        revisions = (revision for found in survey.keys.values() for revision in found.key.revisions)
+        revisions = [revision for found in survey.keys.values() for revision in found.key.revisions]
         groups = self._task.params["recovery_groups"]
         self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
         self._has_new_notes |= absence_recording.record_proofs(vault, survey.roster)
-        handover_states.record(vault, survey.roster.agent_ids, self._agenda.incoming)
+        handover_states.record(vault, survey.roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
 
     def complete_changes(self) -> None:
         while self._agenda.completions:

@@ -42,7 +42,8 @@ def describe(found: RevisionRetirement, roster: Roster) -> str:
     end = times.write_time(found.wait.end)
     text = f"{fact} A run after {end} destroys these shares; keep the names in lost until then."
     if found.wait.objection:
-        return f"{text} OBJECTION by {found.wait.objection}. If they are not lost, put them back into the inventory."
+        remedy = "If they are not lost, put them back into the inventory, and run this again."
+        return f"{text} OBJECTION by {found.wait.objection}. {remedy}"
     return text
 
 
@@ -84,16 +85,22 @@ def add_objection(vault: Vault, log: TaskLog, found: RevisionRetirement, agent: 
 
 def destroy(
     vault: Vault, destroyer: Vault, log: TaskLog, found: RevisionRetirement, everything: Iterable[Record]
-) -> str:
+) -> str | None:
     """Destroy the shares, and mark the revisions as retired. A killed run is repeated.
 
     Args:
         destroyer: the same vault, with the right to destroy.
         everything: all valid revisions of all keys.
+
+    Returns:
+        None if an earlier run has done all that can be done.
     """
     objects = revision_retirement.find_objects(vault, found, everything)
+    revisions = revision_retirement.list_revisions(found)
+    numbers = {(revision.key_id, revision.number) for revision in revisions}
+    if not objects and retired_revisions.find_marked(vault, numbers) == numbers:
+        return None
     if not log.check_mode:
-        revisions = revision_retirement.list_revisions(found)
         with destroyer.destroying():
             _write_event(log, found, "success", "old shares", f"decision {found.decision_id}: {REASON}")
             # The mark comes last, so that the next run still finds the shares that a killed run has left.

@@ -42,6 +42,23 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
     return [f"Wrote off {explanations.name_key(key)} (key {key_id[:16]})." for key_id, key in new.items()]
 
 
+def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
+    """End the write-offs of keys that can be recovered after all, and return a sentence for each.
+
+    Modules without recovery groups cannot see that such a write-off no longer counts.
+    """
+    ended = {}
+    for key_id, found in survey.keys.items():
+        if found.key.write_off and not found.is_written_off and not found.key.is_destroyed:
+            ended[key_id] = found.key
+    if ended and not log.check_mode:
+        log.write("write_off", "success", [(key_id, "ended") for key_id in ended], "the keys can be recovered again")
+    write_offs.add(vault, {key_id: key.revisions for key_id, key in ended.items()}, "")
+    return [
+        f"Ended the write-off of {explanations.name_key(key)} (key {key_id[:16]})." for key_id, key in ended.items()
+    ]
+
+
 def _select(survey: Survey, selector: str) -> list[Recoverability]:
     try:
         matches = key_lookup.find_keys(survey, selector)

@@ -46,7 +46,7 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
     """Return the state of each of these agents, from the letters if the credential can read them."""
     if not agent_ids:
         return {}
-    noted = _read_notes(vault, agent_ids)
+    noted = read_notes(vault, agent_ids)
     try:
         letters = mailbox.read_open(vault)
     except VaultForbidden:
@@ -54,11 +54,19 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
     return {agent_id: _evaluate(noted[agent_id], _select(letters, agent_id)) for agent_id in agent_ids}
 
 
-def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str]) -> None:
-    """Note the changes in the states of today's agents; ``incoming`` are those whom a change is to give shares."""
+def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], holders: Collection[str]) -> None:
+    """Note the changes in the states of today's agents.
+
+    Args:
+        incoming: those to whom a change is to give shares.
+        holders: those who have shares. If they are not incoming, nothing is left to hand over to them.
+    """
     letters = mailbox.read_open(vault)
-    for agent_id, before in _read_notes(vault, agent_ids).items():
-        now = _evaluate(before, _select(letters, agent_id) if agent_id in incoming else [])
+    for agent_id, before in read_notes(vault, agent_ids).items():
+        if agent_id in incoming:
+            now = _evaluate(before, _select(letters, agent_id))
+        else:
+            now = HandoverState() if agent_id in holders else _evaluate(before, [])
         if now != before:
             _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=now.state, detail=now.detail))
 
@@ -67,7 +75,8 @@ def _append(vault: Vault, agent_id: str, content: bytes) -> None:
     numbered.add(vault, paths.handover_state, {agent_id: lambda _number: content})
 
 
-def _read_notes(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
+def read_notes(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
+    """Return the state of each of these agents as the playbook agents last noted it."""
     states = {}
     for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
         note = notes.load(contents[-1], _FORMAT, _MEMBERS) if contents else None

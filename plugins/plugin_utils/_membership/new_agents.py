@@ -42,6 +42,12 @@ def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysI
             found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
         elif handover.state == handover_states.PENDING:
             found.warnings.append(_describe_pending(names[agent_id]))
+    # A scheduled run may have given the agent shares while the handover was still pending.
+    holders = names.keys() - new if known.list_latest() else ()
+    for agent_id, handover in sorted(handover_states.read_notes(vault, holders).items()):
+        if handover.state == DECLINED:
+            cause = _describe_declined(names[agent_id], handover.detail)
+            found.warnings.append(f"{names[agent_id]!r} already has shares of this host's keys, although {cause}")
     return found
 
 

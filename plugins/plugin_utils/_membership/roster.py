@@ -11,13 +11,18 @@ import functools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
@@ -28,6 +33,8 @@ try:
     from cryptography import x509
 except ImportError as error:
     note_missing_library(error)
+
+_DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["threshold"]["default"]
 
 
 @dataclass(frozen=True)
@@ -63,10 +70,10 @@ class Roster:
     """The agents, by their keys; ``problems`` names those of the inventory whose certificates cannot be read."""
 
     def __init__(
-        self, agents: Iterable[Agent] = (), problems: Iterable[str] = (), lost_names: Iterable[tuple[str, str]] = ()
+        self, agents: Iterable[Agent] = (), problems: Iterable[str] = (), recovery_groups: Sequence[Mapping] = ()
     ) -> None:
-        """``lost_names`` has the name of the group and of the agent for each entry of a group's ``lost``."""
-        self._lost_names = frozenset(lost_names)
+        self._recovery_groups = recovery_groups
+        self._lost_names = frozenset(_list_lost_names(recovery_groups))
         self.agents, self.problems = tuple(agents), tuple(dict.fromkeys(problems))
         self.agent_ids = frozenset(agent.agent_id for agent in self.agents)
         self.group_names = frozenset(name for agent in self.agents for name in agent.groups)
@@ -83,10 +90,20 @@ class Roster:
             return not agent.can_approve
         return (group_name, recorded.name) in self._lost_names
 
+    def is_reported_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
+        """Return whether the inventory itself reports the agent as lost. A forged record can make a proof fail."""
+        agent = self.find(recorded)
+        return agent.is_lost if agent else self.is_lost(group_name, recorded)
+
+    def has_threshold(self, group: RecordedGroup) -> bool:
+        """Return whether the inventory has a group of this name whose threshold is not higher."""
+        named = (option for option in self._recovery_groups if str(option.get("name")) == group.name)
+        return any(int(option.get("threshold") or _DEFAULT_THRESHOLD) <= group.threshold for option in named)
+
     def exclude_absent(self) -> Roster:
         """Return the roster in which the agents whom the vault records as absent count as lost."""
         agents = [replace(agent, is_lost=True) if agent.absence else agent for agent in self.agents]
-        return Roster(agents, self.problems, self._lost_names)
+        return Roster(agents, self.problems, self._recovery_groups)
 
 
 def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
@@ -101,7 +118,7 @@ def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iter
     listed = list_roster(recovery_groups, archived)
     noted = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
     agents = [_add_proof(vault, agent, noted.get(agent.agent_id)) for agent in listed.agents]
-    return Roster(agents, listed.problems, _list_lost_names(recovery_groups))
+    return Roster(agents, listed.problems, recovery_groups)
 
 
 def list_roster(recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
@@ -118,7 +135,7 @@ def list_roster(recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[
             expires=max(first.expires, agent.expires),
             is_lost=agent.agent_id in lost,
         )
-    return Roster(merged.values(), problems, _list_lost_names(recovery_groups))
+    return Roster(merged.values(), problems, recovery_groups)
 
 
 def _list_lost_names(recovery_groups: Sequence[Mapping]) -> Iterator[tuple[str, str]]:

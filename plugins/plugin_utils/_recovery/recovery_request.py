@@ -98,7 +98,7 @@ def run(task: ControllerTask) -> dict:
         layer_key, without_layer = layered_approvals.make_key(task.vault, known.revisions)
         reply = task.call("request", {"host": task.host, "post_quantum_key": layer_key}, keys=items)
     warnings += known_heads.list_warnings(task.vault)
-    warnings += alarms.list_warnings(task.vault, key_ids)
+    warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
     problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, "warnings": [*(reply.raw.get("warnings") or []), *without_layer, *warnings, *problems]}
     if task.check_mode or not reply.relay:

@@ -4,8 +4,8 @@
 
 """Finds archives that no handover can move to today's agents, of keys that have since been archived again.
 
-Only the inventory and an agent's own failed proof make an agent lost here. The vault's notes about absent agents never
-do, because an archiver can write them. Nothing in this file reads the vault.
+Only the inventory makes an agent lost here. Notes about absent agents and failed proofs never do, because an archiver
+can cause both. Nothing in this file reads the vault.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ class ObsoleteArchive:
     Attributes:
         revisions: all valid revisions that name the sealed key.
         in_use: those that are not superseded.
-        replacement: the latest revision in use with another sealed key, in all of whose groups today's agents have a
-            quorum.
+        replacement: the latest revision in use with another sealed key, whose groups have at least the inventory's
+            thresholds, and a quorum of today's agents each.
     """
 
     key_id: str
@@ -68,7 +68,7 @@ def find(
 def has_lost_quorum(revision: Record, roster: Roster) -> bool:
     """Return whether so many agents of one group are lost that the others cannot hand it over."""
     for group in revision.groups:
-        if not could_agree(group, [agent for agent in group.agents if not roster.is_lost(group.name, agent)]):
+        if not could_agree(group, [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]):
             return True
     return False
 
@@ -82,6 +82,8 @@ def _can_replace(revision: Record, missing: Set[str], roster: Roster) -> bool:
     if paths.sealed_key(revision.sealed_key) in missing:
         return False
     for group in revision.groups:
+        if not roster.has_threshold(group):
+            return False
         current = list_current_agents(group, roster)
         if not could_agree(group, [one for one in current if paths.share(one.agent_id, one.share) not in missing]):
             return False

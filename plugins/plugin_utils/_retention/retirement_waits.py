@@ -11,15 +11,18 @@ their writers' own claims, and could be backdated.
 from __future__ import annotations
 
 import datetime
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 PERIOD = datetime.timedelta(days=14)
 _WAIT = "keyops-retirement-wait/1"
+_CLOSED = "keyops-retirement-closed/1"
 _OBJECTION = "keyops-objection/1"
 
 
@@ -78,3 +81,19 @@ def start(vault: Vault, decision_id: str) -> None:
 def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> None:
     """Note an objection, unless there is one."""
     vault.create({paths.retirement_objection(decision_id): notes.dump(_OBJECTION, agent=agent, reason=reason)})
+
+
+def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
+    """Close every started wait but those of these decisions, and return whether there was one.
+
+    A wait must not run on unseen after the old agents are back in the inventory.
+    """
+    started = (path.rpartition("/")[2] for path in paging.walk_paths(vault, paths.retirement_wait("")))
+    names = {paths.closed_retirement(decision_id) for decision_id in started if decision_id not in decision_ids}
+    new = names - vault.exists(names)
+    return bool(new) and bool(vault.create(dict.fromkeys(new, notes.dump(_CLOSED))))
+
+
+def is_closed(vault: Vault, decision_id: str) -> bool:
+    """Return whether the decision is finished or was called off."""
+    return bool(vault.exists([paths.closed_retirement(decision_id)]))

@@ -111,7 +111,7 @@ class RevisionRetirement:
 
 @dataclass(frozen=True)
 class _OpenDecision:
-    """A decision that has not expired; ``named`` has the digests of its targets by key ID."""
+    """A decision that is neither expired nor closed; ``named`` has the digests of its targets by key ID."""
 
     decision_id: str
     decision: Decision
@@ -148,7 +148,7 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
         with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):  # a page of targets, or expired
             decision = decision_statement.verify(content, decision_id)
             decision_statement.require_open(decision)
-            if decision.purpose == RETIRE_REVISION:
+            if decision.purpose == RETIRE_REVISION and not retirement_waits.is_closed(vault, decision_id):
                 targets = (target for page in decisions.read_targets(vault, decision) for target in page)
                 named = {target.key_id: frozenset(target.sealed_keys) for target in targets}
                 found.append(_OpenDecision(decision_id, decision, named))
@@ -198,7 +198,9 @@ def _read_progress(
 
 
 def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
-    remaining = [agent for group in revision.groups for agent in group.agents if not roster.is_lost(group.name, agent)]
+    remaining = []
+    for group in revision.groups:
+        remaining += [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
     return bool(remaining) and all(has_voted(agent, poll) for agent in remaining)
 
 

@@ -10,10 +10,11 @@ recovery. The event log has every alarm too, but finding one there means reading
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -23,14 +24,22 @@ _FORMAT = "keyops-alarm/1"
 #: The actions whose alarms are about signing. That of a compromise is about theft.
 _ACTIONS = ("archive", "freeze", "audit")
 _LONGEST_REASON = 300
+#: A note under this name, which no key has, means that every alarm of the log has its note.
+_COMPLETE = "0"
+_PAGE = 200
+
+
+def make_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
+    """Return the notes for these reasons, by path; ``reasons`` is by key ID."""
+    return {
+        paths.alarm(key_id): notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
+        for key_id, reason in reasons.items()
+    }
 
 
 def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
     """Note an alarm for each key ID that has none yet, and return whether any was new."""
-    objects = {
-        paths.alarm(key_id): notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
-        for key_id, reason in reasons.items()
-    }
+    objects = make_objects(reasons)
     existing = vault.exists(objects)
     new = {path: content for path, content in objects.items() if path not in existing}
     return bool(new) and bool(vault.create(new))
@@ -44,6 +53,29 @@ def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
         note = notes.load(content, _FORMAT, ("key_id", "reason"))
         reasons[names[path]] = show(note["reason"]) if note else "the note of its alarm is damaged"
     return reasons
+
+
+def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
+    """Note all alarms of the log, and that this was done. Return whether an alarm was new."""
+    changed = add(vault, reasons)
+    add(vault, {_COMPLETE: ""})
+    return changed
+
+
+def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
+    """Return the same as ``read``, and search the log unless the playbook agents has noted its alarms."""
+    noted = read(vault, [*key_ids, _COMPLETE])
+    if noted.pop(_COMPLETE, None) is not None:
+        return noted
+    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
+    candidates = (content for content in contents if may_be_alarm(content))
+    logged = find_in_events(event_statement.parse_all(candidates))
+    return {**{key_id: logged[key_id] for key_id in key_ids if key_id in logged}, **noted}
+
+
+def may_be_alarm(content: bytes) -> bool:
+    """Return whether a stored event must be parsed to find the alarms. A signed event is base64."""
+    return content.startswith(b'{"payload":') or b'"outcome":"alarm"' in content
 
 
 def read_all(vault: Vault) -> dict[str, str]:
@@ -63,10 +95,10 @@ def find_in_events(events: Iterable[Event]) -> dict[str, str]:
     return reasons
 
 
-def list_warnings(vault: Vault, key_ids: Iterable[str]) -> list[str]:
-    """Return a warning for each of these keys that has an alarm."""
+def list_warnings(reasons: Mapping[str, str]) -> list[str]:
+    """Return a warning for each alarm; ``reasons`` is by key ID."""
     return [
         f"ALARM: there is evidence that the archived key {key_id[:16]}... signs ({reason}). Anyone who recovers it "
         "could forge its owner's signatures"
-        for key_id, reason in sorted(read(vault, key_ids).items())
+        for key_id, reason in sorted(reasons.items())
     ]

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -77,7 +78,7 @@ def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
     wanted = (
         content
         for dummy, content in paging.walk_objects(vault, "events/", _PAGE)
-        if key_ids or content.startswith(beginnings) or b'"outcome":"alarm"' in content
+        if key_ids or content.startswith(beginnings) or alarms.may_be_alarm(content)
     )
     return list(event_statement.parse_all(wanted))
 

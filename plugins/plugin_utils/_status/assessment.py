@@ -41,7 +41,7 @@ class ArchivedKey:
         holds: reasons of the holds that are in force.
         condemned_by: the decision by which its destruction has begun, if that is not finished.
         new_host: the host that has it now, if that of its records was renamed.
-        write_off: the reason of its write-off, which counts only while it is not recoverable.
+        write_off: the reason of its write-off, which counts only while nobody can recover it.
     """
 
     key_id: str
@@ -107,6 +107,7 @@ class Recoverability:
         routes: those that no freeze blocks, the best first.
         former_quorum: names of former agents who can decrypt it without any of today's.
         deposits: by escrow group, its state in the last deposit for which that group has sent a receipt.
+        is_written_off: nobody can recover it, and an operator has accepted that.
     """
 
     key: ArchivedKey
@@ -114,16 +115,12 @@ class Recoverability:
     routes: tuple[Route, ...]
     former_quorum: tuple[str, ...]
     deposits: Mapping[str, str]
+    is_written_off: bool = False
 
     @property
     def is_recoverable(self) -> bool:
         """Whether today's agents can recover it."""
         return self.obstacle is None
-
-    @property
-    def is_written_off(self) -> bool:
-        """Return whether it is not recoverable, and an operator has accepted that."""
-        return self.key.write_off is not None and self.obstacle in (NO_QUORUM, DAMAGED, FROZEN)
 
     @property
     def needs_attention(self) -> bool:
@@ -151,7 +148,9 @@ def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -
         for deposit in deposits
         if (own := [route for route in routes if route.group.name == deposit.group])
     }
-    return Recoverability(key, _find_obstacle(key, routes, usable), tuple(usable), tuple(sorted(former)), states)
+    obstacle = _find_obstacle(key, routes, usable)
+    is_written_off = key.write_off is not None and is_beyond_recovery(key, roster)
+    return Recoverability(key, obstacle, tuple(usable), tuple(sorted(former)), states, is_written_off)
 
 
 def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:

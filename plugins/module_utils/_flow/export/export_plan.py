@@ -83,6 +83,7 @@ def plan(wish: Wish, sources: Sequence[Source], known: tuple[Made, ...], on_toke
     existing = _files.read_existing(wish.dest)
     if existing is not None:
         _require_no_working_key(wish.dest, existing)
+        _require_no_unknown_key(wish.dest, existing, wish, known)
     gone = [source for source in sources if source.facts is None and source.key_id]
     if gone:
         return _plan_delivered(replace(planned, existing=existing), gone)
@@ -149,6 +150,7 @@ def _read_message(wish: Wish, known: tuple[Made, ...]) -> ExistingFile | None:
     existing = _files.read_existing(wish.handover.dest)
     if existing is not None:
         _require_no_working_key(wish.handover.dest, existing)
+        _require_no_unknown_key(wish.handover.dest, existing, wish, ())
     mine = {export.password_digest for export in known}
     if existing is not None and canonical.hash_bytes(existing.content) not in mine and not wish.item["force"]:
         raise KeyExists(
@@ -171,6 +173,24 @@ def _require_no_working_key(path: str, existing: ExistingFile) -> None:
             f"{path}: it is a private key rather than an export, so it is not overwritten; give another path, or move "
             "it away"
         )
+
+
+def _require_no_unknown_key(path: str, existing: ExistingFile, wish: Wish, known: tuple[Made, ...]) -> None:
+    """Raise KeyExists if ``force`` would replace an encrypted key file that is not shown to be an export."""
+    if not wish.item["force"] or canonical.hash_bytes(existing.content) in {export.digest for export in known}:
+        return
+    try:
+        if not key_file.is_encrypted(existing.content):
+            return
+    except KeyUnreadable:  # it is not a key file
+        return
+    try:
+        key_file.facts_of(existing.content, wish.item["password"])
+    except (WrongPassphrase, KeyUnreadable) as error:
+        raise KeyExists(
+            f"{path}: it is an encrypted private key that this host did not export, so it is not overwritten: it may "
+            "be the only copy. Give another path, or move it away"
+        ) from error
 
 
 def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> dict | None:

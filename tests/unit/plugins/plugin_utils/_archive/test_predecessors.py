@@ -70,6 +70,8 @@ def test_a_predecessor_with_another_usage_is_sealed_again(site, playbook, usage,
     item.update(usage=usage, algorithm=algorithm)
     site.declare("other")
     site.generate()
+    if usage == "signature":  # only keys with a nonsigning usage are searched for predecessors
+        site.declare("old", key=f"{item['key']}.{key_id[:16]}")
     site.replace_quorum()
     getattr(site, playbook)()
     assert _has_second_revision(site, key_id)
