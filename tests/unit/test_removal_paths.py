@@ -167,8 +167,8 @@ SAFE = {
     "plugin_utils/_letters/recovery_agents.py": {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
         "_Round.take_replies": "letters and replies",
-        "_Round.write_letters": "letters and replies",
     },
+    "plugin_utils/_letters/outbox.py": {"Outbox.write": "letters and replies"},
     "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
     "plugin_utils/_log/known_heads.py": {"_remove": STATE},
     "plugin_utils/_report/audit_files.py": {"write_files": OWN_NAME},

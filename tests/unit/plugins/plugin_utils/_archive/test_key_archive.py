@@ -260,7 +260,7 @@ def test_the_vault_is_asked_as_often_for_many_keys_as_for_few(scene: story.Scene
     for name in ("_create", "_exists", "_read"):
         counting(name)
     rounds = []
-    for count in (1, 40):
+    for count in (2, 40):  # the record of one key is read ahead, to compare the vault with the receipts
         host = scene.machine(f"host{count}")
         keys = [{"key": str(host.folder / f"{number}.key")} for number in range(count)]
         made = [{**key, "usage": "key_agreement", "algorithm": "ec-p256"} for key in keys]
