@@ -62,9 +62,11 @@ def retired_keys(
 
     Args:
         rows: the results of key_rotation_info.
-        keys: those that were rotated. Of two items for one key, the later one applies.
+        keys: those that were rotated. Items for the same key are merged, and the later options apply.
     """
-    items = {item["key"]: item for item in keys}
+    items: dict[str, dict[str, Any]] = {}
+    for item in keys:
+        items.setdefault(item["key"], {}).update(item)
     removed = []
     for row in rows:
         for old in row["old"]:

@@ -354,6 +354,7 @@ INSPECTED_KEYS: dict = {
             **EXISTING_KEY,
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
+            "certificate": {"type": "path"},
             "certificates": {"type": "list", "elements": "path", "default": []},
         },
     },

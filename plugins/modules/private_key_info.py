@@ -47,6 +47,10 @@ options:
           - Only needed to see how M(keyops.lifecycle.key_archive) would evaluate a key that does not contain its usage.
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
+      certificate:
+        description: Path of the key's certificate, which need not exist. It counts only for C(may_have_encrypted).
+        type: path
+        version_added: 1.1.0
       certificates:
         description: Paths of certificates and CSRs for this key on the host.
         type: list

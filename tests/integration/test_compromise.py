@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -307,7 +308,10 @@ def test_the_playbook_retires_a_host(fleet):
     web1.host.run("private_key", keys=[{"key": unarchived["key"], "usage": "key_agreement"}])
     web1.plant("ssh")
     refused = fleet.play("retire_host", {"web1": [*items, unarchived]}, keyops_host="web1")
-    assert refused.returncode == 2 and "disk.key: it is not archived" in refused.stdout, refused.stdout[-3000:]
+    assert refused.returncode == 2, refused.stdout[-3000:]
+    assert re.search(r"Nothing was changed. \S+/disk.key: .* it is not archived", refused.stdout), refused.stdout[
+        -3000:
+    ]
     assert Path(items[0]["key"]).exists()
     keys = {"web1": [*items, {**unarchived, "destroy_unarchived": True}]}
     for changed in (True, False):

@@ -20,6 +20,8 @@ from authorities import authority, verify
 from local_play import CHECKOUT
 from outside import key_id, look_at_vault
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
 PASSPHRASE = "of-the-ca-5b1e07c3"
 
 
@@ -102,6 +104,7 @@ def test_tasks_calls_and_lines_of_each_host(fleet):
     for item in fleet.add("policy", keyops_issuer=fleet.issuer(), keyops_policy="nist-sp800-57"):
         item["regenerate"] = "never"  # so that the policy must ask the host what it would keep
     fleet.add("served", keyops_issuer=fleet.issuer())[1]["fullchain"] = f"{fleet.folder}/served/fullchain.pem"
+    open_vault({"path": str(fleet.scene.vault_path)}).close()  # a host is asked once more before a vault is created
 
     first = fleet.run("keyops.lifecycle.provision", keyops_strict=True)
     assert first.status == 0, first.text

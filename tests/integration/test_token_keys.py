@@ -107,7 +107,8 @@ def test_another_key_is_replaced_only_when_asked_and_confirmed(soft: TokenHost) 
 
     replace = {**other, "regenerate": "partial_idempotence"}
     asked = soft.run(replace)
-    assert asked["relay"]["unconfirmed"] == [{"key": other["key"], "key_id": first["key_id"], "sealed_key": None}]
+    (removal,) = asked["relay"]["unconfirmed"]
+    assert (removal["key"], removal["key_id"], removal["sealed_key"]) == (other["key"], first["key_id"], None)
     confirmed = {"confirmed": {first["key_id"]: SEALED}}
     failed(soft.run(replace, step="confirmed", relay=confirmed), "NotArchivedRefused")
     assert soft.seen()["mail"]["Private"] == first["object_id"]

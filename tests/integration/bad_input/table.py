@@ -311,14 +311,14 @@ VAULTS = [
         "a read-only folder",
         "VaultForbidden",
         ("vault.path", "ead-only"),
-        lambda b: b.archive(vault={"path": b.path("disk/vault.db")}),
+        lambda b: b.archive(vault={"path": b.path("disk/vault.db")}, state_dir=b.path("without-receipts")),
         read_only_disk,
     ),
     Row(
         "a full disk",
         "VaultFull",
         ("vault.path", "space"),
-        lambda b: b.archive(vault={"path": b.path("disk/vault.db")}),
+        lambda b: b.archive(vault={"path": b.path("disk/vault.db")}, state_dir=b.path("without-receipts")),
         lambda b: b.small_disk("16k"),
     ),
 ]

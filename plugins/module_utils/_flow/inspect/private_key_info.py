@@ -18,6 +18,7 @@ from __future__ import annotations
 import base64
 import os
 import re
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
@@ -25,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Place
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal, KeyopsError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import host_search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import KEY_FILE_LIMIT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_reader import KeyReader, is_encrypted
@@ -220,7 +222,7 @@ def _make_row(key: _Looked, known: Evidence | None = None, receipt: Receipt | No
         "modified": host_search.modified_of(place) if place else None,
         "hard_links": place.links if place else None,
         "token": key.on_token.row() if key.on_token else None,
-        "evidence": _make_evidence_row(known, receipt) if known else None,
+        "evidence": _make_evidence_row(key.item, known, receipt) if known else None,
         "error": _make_error_row(key.error),
     }
     return {**row, **_judge(key, known)}
@@ -254,12 +256,23 @@ def _make_error_row(error: KeyopsError | None) -> dict | None:
     return {"class": type(error).__name__, "message": str(error)} if error else None
 
 
-def _make_evidence_row(known: Evidence, receipt: Receipt | None) -> dict:
+def _find_reason_to_keep(item: Mapping[str, Any], known: Evidence) -> str | None:
+    """Return why the key may have encrypted data. The item's ``certificate`` counts as it does for private_key."""
+    if not item.get("certificate") or not encryption_evidence.depends_on_certificates(known.facts, item.get("usage")):
+        return encryption_evidence.may_have_encrypted(known)
+    try:
+        own = certificate_files.read_own(item["certificate"], known.facts.key_id, item.get("passphrase"))
+    except KeyopsError as error:
+        return f"its certificate cannot be read, and may allow encryption: {error}"
+    return encryption_evidence.may_have_encrypted(replace(known, named=(*known.named, *own)))
+
+
+def _make_evidence_row(item: Mapping[str, Any], known: Evidence, receipt: Receipt | None) -> dict:
     certificates = [(key, True) for key in known.named] + [(key, False) for key in known.nearby[:_MOST_REPORTED]]
     return {
         "certificates": [_make_certificate_row(key, named, known.facts.key_id) for key, named in certificates],
         "certified_usages": _list_certified_usages(known),
-        "may_have_encrypted": encryption_evidence.may_have_encrypted(known),
+        "may_have_encrypted": _find_reason_to_keep(item, known),
         "ssh_uses": list(known.ssh_uses[:_MOST_REPORTED]),
         "receipt": receipt
         and {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number},
