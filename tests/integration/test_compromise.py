@@ -316,7 +316,8 @@ def test_the_playbook_retires_a_host(fleet):
     keys = {"web1": [*items, {**unarchived, "destroy_unarchived": True}]}
     for changed in (True, False):
         done = fleet.play("retire_host", keys, keyops_host="web1")
-        assert done.returncode == 0 and ("changed=0" not in done.stdout) == changed, done.stdout[-3000:] + done.stderr
+        assert done.returncode == 0, done.stdout[-3000:] + done.stderr
+        assert bool(re.search(r"changed=[1-9]", done.stdout)) == changed
     assert [path.name for path in web1.host.folder.glob("*.key*")] == ["ssh.key"]
     assert not (web1.host.folder / "state").exists()
     revoked = {path.name.split(".")[0]: fleet.is_revoked(path) for path in sorted(web1.host.folder.glob("*.pem"))}

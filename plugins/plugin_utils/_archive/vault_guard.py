@@ -95,9 +95,10 @@ class VaultGuard:
     def _explain_mismatch(self, finding: str) -> WrongVault:
         command = write_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
         return WrongVault(
-            f"vault: {show(self._host)} has receipts for archived keys, but {finding}. Nothing was changed. Set "
-            "keyops_vault to the vault that archived them. Only if that vault is lost, and this one is to replace it "
-            f"or was restored from an older backup, accept it and then run the playbook archive: {command}"
+            f"vault: {show(self._host)} has receipts for archived keys, but {finding}. Nothing was changed. If "
+            "keyops_vault is wrong, correct it. If it is right, because the other vault is lost or was created by "
+            "mistake, or because this is an older backup, accept this vault and then run the playbook archive: "
+            f"{command}"
         )
 
     def _explain_rollback(self, vault: Vault) -> WrongVault:

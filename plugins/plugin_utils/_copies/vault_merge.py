@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -45,6 +45,10 @@ class _Agent:
 
     name: str
     certificates: set[bytes] = field(default_factory=set)
+
+
+#: The next run of the playbook agents writes these again.
+_NOTES_OF_AGENTS = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
 
 
 def run(task: ControllerTask) -> dict:
@@ -143,9 +147,10 @@ def _list_warnings(
         yield f"{destroyed} statements were skipped: a decision has destroyed them in the vault"
     for decision_id in sorted(set(retention.marked.values())):
         yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
-    if newer := sorted(
-        {*copy.list("records/"), *copy.list("freezes/")} - {*vault.list("records/"), *vault.list("freezes/")}
-    ):
+    if write_offs := set(copy.list(paths.WRITE_OFFS)) - set(vault.list(paths.WRITE_OFFS)):
+        yield f"{len(write_offs)} write-off(s) are only in the copy and are not merged; run the playbook status"
+    only_in_copy = {*copy.list("records/"), *copy.list("freezes/")} - {*vault.list("records/"), *vault.list("freezes/")}
+    if newer := sorted(path for path in only_in_copy if not path.startswith(_NOTES_OF_AGENTS)):
         yield (
             f"{len(newer)} record(s) or freeze(s) are only in the copy and are not merged, such as {newer[0]}; keep "
             "the copy, and run the playbooks archive and audit"

@@ -51,6 +51,16 @@ def require_known(host: str, inventory: Collection[str], is_in_vault: bool, opti
         raise OptionError(f"{option}: neither the inventory nor the vault has {host!r}{suggest(host, inventory)}")
 
 
+def warn_of_unknown(vault: Vault, host: str, key_ids: Collection[str]) -> list[str]:
+    """Return a warning if the vault knows no key of the host, because it may then be the wrong vault."""
+    if key_ids:
+        return []
+    return [
+        f"The vault ({vault.place}) knows no key of {show(host)}, so none is banned or revoked. If the host had keys, "
+        "correct keyops_vault, and run this again."
+    ]
+
+
 def release_places(vault: Vault, host: str) -> None:
     """Note that no archived key belongs on the host any more, so that none counts as lost."""
     expected = places.find_expected(vault, host)

@@ -52,6 +52,8 @@ def run(task: ControllerTask) -> dict:
     own = host_keys.list_proven(task.vault, survey, host)
     host_keys.require_known(host, task.hosts, bool(own or state), "host")
     search = _read_search(params, known_state)
+    if params["found"] is not None and task.host == host and not params["finish"]:
+        task.call("check_vault", found=None)  # the first call of a task compares the vault with the receipts
     keys_to_remove = retiring_keys.select(search, own, params["expendable"])  # 1
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
@@ -77,6 +79,7 @@ def run(task: ControllerTask) -> dict:
         ("Not revoked", _list_outliving(task.vault, survey, keys.outliving)),
         ("NOT recoverable", unrecoverable),
         ("Not searched", search.omissions),
+        ("WARNING", host_keys.warn_of_unknown(task.vault, host, {*keys.ending, *keys.outliving})),
     ]
     return {
         "changed": changed,

@@ -273,6 +273,7 @@ def _write_report(
                 f"NOT banned: {host} used them, but the vault does not record them as its keys",
                 _list_undecided(task, key_ids),
             ),
+            ("WARNING", host_keys.warn_of_unknown(task.vault, host, key_ids) if host else []),
             ("Void", [f"the recovery requests that {host} has made so far"] if host else []),
             ("Replaced", [place for place in replaced if place not in in_use]),
             ("Would be replaced" if check_mode else "NOT replaced", in_use),

@@ -100,7 +100,7 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
         found = survey.keys[key_id]
         if found.needs_attention:
             cause = explanations.explain_obstacle(found, survey.roster)
-            lines.append(f"key {key_id[:16]}...: {cause.text}. {cause.remedy}")
+            lines.append(f"{explanations.name_key(found.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}")
     return lines
 
 

@@ -134,6 +134,7 @@ class _Reader:
         changes, problems = change_plan.plan(differences, self._survey.roster)
         unlisted, self.agenda.remarks = change_plan.explain_unlisted(self._groups, changeable)
         self.agenda.problems += [*problems, *unlisted]
+        self.agenda.remarks += self._describe_written_off()
         for change in changes:
             self.agenda.plan.append(change.describe())
             self.agenda.incoming |= change.list_incoming()
@@ -143,6 +144,12 @@ class _Reader:
         resharing = (step for dummy, step in self.agenda.wanted if step.group)
         self.agenda.codes.update({step.subject_id: f"the new group {step.group}" for step in resharing})
         return bool(changes)
+
+    def _describe_written_off(self) -> list[str]:
+        former = {name for key_id in self._written_off for name in self._survey.keys[key_id].former_quorum}
+        if not former:
+            return []
+        return [f"Written-off keys keep their shares, so {', '.join(sorted(former))} still form a quorum for them."]
 
     def _list_changeable(self) -> Sound:
         """Return the revisions in use, without those that no quorum can hand over and that need no handover."""

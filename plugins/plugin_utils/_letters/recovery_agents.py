@@ -75,6 +75,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
 _BACKUPS = "Earlier backups, deposits and letters still contain them."
+_NAMED_TWICE = (
+    "Old shares remain, because other records name them too. One of these records is forged, and no run can tell "
+    "which. Treat these keys as exposed to the former agents, and find out who has written to the vault."
+)
 _NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
 
 
@@ -228,7 +232,7 @@ class _Round:
             and not self._problems
             and any(each.is_due for each in self._agenda.revision_retirements)
         ):
-            self._problems.append("Old shares remain, because other records name them too. Run the playbook audit.")
+            self._problems.append(_NAMED_TWICE)
 
     def _destroy_revisions(self, found: RevisionRetirement) -> None:
         destroyer = self._find_destroyer()

@@ -62,7 +62,7 @@ def _for_keys(survey: Survey) -> Iterator[_Step]:
                 yield "Archive the keys that are still on their hosts again.", "archive"
                 variables = ("keyops_write_off=KEY_ID", "keyops_reason=REASON")
                 yield (
-                    "Write off each key that is lost for good. An owner or a host selects all of theirs.",
+                    "Write off the keys that are lost for good, by key ID (keyops_find shows it), owner or host.",
                     "agents",
                     *variables,
                 )

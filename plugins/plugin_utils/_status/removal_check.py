@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 _WAIVER = "set destroy_unarchived: true in its item to lose it permanently"
-_ARCHIVE = "run the playbook archive (or key_archive) while the key is listed as present"
+_ARCHIVE = "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
 _ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absences.FAILED: "having failed a proof"}
 #: Keys that one error describes.
 _SHOWN = 10

@@ -22,6 +22,8 @@ _REQUESTER = ("requester.key", "requester.pem")
 
 def run(task: HostTask) -> FlowResult:
     """See the module's docstring."""
+    if task.step == "check_vault":  # _vault_match.py has done all that this step is for
+        return FlowResult(False, [])
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     directories = [path for name in _DIRECTORIES.split() if os.path.isdir(path := os.path.join(state_dir, name))]
     files = [os.path.join(path, name) for path in directories for name in os.listdir(path) if _OWN.fullmatch(name)]

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -138,3 +139,12 @@ def test_a_predecessor_on_a_token_is_kept_until_it_is_sealed_again(site):
     assert not site.has(key_id)
     assert site.archive()["warnings"] == []
     assert site.recover(key_id) == key_id
+
+
+def test_an_old_key_without_a_note_of_its_rotation_is_removed_as_the_warning_says(site):
+    key_id = _add_predecessor(site)
+    shutil.rmtree(site.host.folder / "state" / "replaced")
+    (warning,) = site.host.run("key_rotation_info", keys=[{"key": site.keys[0]["key"]}])["warnings"]
+    assert "use private_key with state: absent" in warning
+    site.host.run("private_key", keys=[{"key": warning.partition(":")[0], "state": "absent"}])
+    assert not site.has(key_id)

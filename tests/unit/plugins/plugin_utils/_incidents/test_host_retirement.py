@@ -21,8 +21,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
     OptionError,
     VaultRolledBack,
+    WrongVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 @pytest.fixture
@@ -261,3 +263,51 @@ def test_a_predecessor_on_a_token_is_removed_or_reported(site):
     site.rotate(key_id)
     result = site.retire()
     assert not site.has(key_id) or key_id[:16] in " ".join(result["lines"])
+
+
+def _create_other_vault(site: Site) -> dict:
+    options = {"backend": "sqlite", "path": str(site.directory / "other.db")}
+    open_vault(options).close()
+    return options
+
+
+def test_a_vault_that_the_receipts_do_not_name_fails_the_first_check(site):
+    _add_certified_key(site, "mail")
+    with pytest.raises(WrongVault):
+        site.retire(vault=_create_other_vault(site))
+    assert site.revoked == []
+
+
+def test_a_vault_that_knows_no_key_of_the_host_is_named_in_both_reports(site):
+    _add_certified_key(site, "mail")
+    other = _create_other_vault(site)
+    site.firm.controller.hosts = ["mail1"]
+    compromised = site.compromise(host="mail1", vault=other)
+    retired = site.retire(is_gone=True, vault=other)
+    for result in (compromised, retired):
+        assert "other.db) knows no key of mail1" in " ".join(result["lines"])
+    assert "knows no key" not in " ".join(site.retire(is_gone=True)["lines"])
+
+
+def test_another_programs_tls_key_is_removed_without_an_archive(site):
+    certificate = site.directory / "www.pem"
+    item = site.declare("www", "authentication", certificate=str(certificate))
+    site.generate()
+    Path(item["key"]).write_bytes(story.openssl("pkey", "-in", item["key"]))
+    extensions = ["keyUsage=digitalSignature", "extendedKeyUsage=serverAuth", "basicConstraints=CA:FALSE"]
+    arguments = [word for extension in extensions for word in ("-addext", extension)]
+    story.openssl("req", "-x509", "-key", item["key"], "-subj", "/CN=www", *arguments, "-out", certificate)
+    site.retire()
+    assert not Path(item["key"]).exists()
+
+
+def test_a_key_that_cannot_be_read_can_be_moved_away(site):
+    item = site.declare(passphrase=removal_site.PASSWORD)
+    site.provision()
+    del item["passphrase"]
+    with pytest.raises(NotArchivedRefused, match="or move the file away"):
+        site.retire()
+    moved = Path(item["key"]).rename(site.directory / "kept.key")
+    site.retire()
+    assert _read_state(site) == host_states.RETIRED
+    assert moved.exists()

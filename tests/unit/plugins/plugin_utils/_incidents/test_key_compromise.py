@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from pathlib import Path
 
@@ -86,3 +87,12 @@ def test_the_report_does_not_overwrite_a_key(site):
     with pytest.raises(KeyopsError):
         site.compromise(key_ids=[key_id], dest=site.keys[0]["key"])
     assert site.has(key_id)
+
+
+def test_a_recoverable_copy_is_to_be_removed(site):
+    key_id = site.generate()
+    site.rotate(key_id)
+    (step,) = _report(site, key_id)["left"]
+    path = re.match(r"Remove mail1:(\S+) ", step)[1]
+    site.host.run("private_key", keys=[{"key": path, "state": "absent"}])
+    assert _report(site, key_id)["left"] == []

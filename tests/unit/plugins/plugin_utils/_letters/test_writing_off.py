@@ -321,3 +321,24 @@ def test_a_destruction_by_owner_includes_the_key_once_it_is_recoverable(firm, fo
 def test_an_old_write_off_does_not_hide_a_later_problem_that_a_handover_would_solve(firm, found_again):
     firm.members["office"] = ["dora", "emil", "carl"]
     assert firm.read_status()["not_recoverable"] == 2
+
+
+def test_merge_names_a_write_off_that_only_the_copy_has(firm, officer, lost, tmp_path):
+    older = shutil.copy(firm.path, tmp_path / "older.db")
+    officer.run(write_off=["mail1"], reason=REASON)
+    result = firm.controller.run(
+        "vault_merge", vault={"path": str(older)}, copy=str(firm.path), recovery_groups=firm.groups()
+    )
+    assert any(text.startswith("1 write-off(s) are only in the copy") for text in result["warnings"])
+    assert not any("freeze" in text for text in result["warnings"])
+
+
+def test_a_damaged_archive_is_recoverable_from_the_backup_as_status_advises(firm, tmp_path):
+    backup = shutil.copy(firm.path, tmp_path / "backup.db")
+    (revision,) = firm.read_revisions()
+    with firm.open() as vault, vault.destroying():
+        vault.destroy([paths.sealed_key(revision.sealed_key)])
+    damaged = firm.controller.run("archive_status", recovery_groups=firm.groups())
+    assert damaged["status"]["next"][0]["text"].startswith("Restore the vault from a backup.")
+    shutil.copy(backup, firm.path)
+    assert firm.controller.run("archive_status", recovery_groups=firm.groups())["not_recoverable"] == 0
