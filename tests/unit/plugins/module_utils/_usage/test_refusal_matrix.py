@@ -660,4 +660,5 @@ def test_what_lies_below_a_searched_folder_and_is_not_looked_at_is_reported(work
 
 def test_every_class_of_refusal_has_a_row() -> None:
     classes = {cls.__name__ for cls in _errors.ArchiveRefusal.__subclasses__()}
-    assert classes - {row.expected for row in REFUSED} == {"DestroyedRefused"}, "DestroyedRefused is the vault's alone"
+    decided_on_the_controller = {"DestroyedRefused", "HandoverDeclinedRefused"}
+    assert classes - {row.expected for row in REFUSED} == decided_on_the_controller
