@@ -54,7 +54,7 @@ def test_a_key_comes_back_by_an_agent_of_each_kind(scene):
         layered = vault.read(vault.list("layered/"))
         assert len(layered) == 2 and len(vault.list("shares/")) == 1
         assert all(post_quantum_layer_open.is_layer(content) for content in layered.values())
-        assert confirmed_archives.read(vault, [key_id]).sealed_keys
+        assert confirmed_archives.read(vault, [key_id]).revisions
         assert not vault_facts.read_vault(vault, ()).findings
     assert not scene.archive(host)["changed"]
     content = (host.folder / "mail.key").read_bytes()

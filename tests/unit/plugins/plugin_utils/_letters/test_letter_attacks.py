@@ -172,7 +172,7 @@ def test_a_decision_to_retire_destroys_nothing_else(firm, post):
         key_id = firm.key_ids["mail1"]
         every = {agent.share for agent in records.list_agents(records.read_valid(vault, [key_id])[key_id])}
         targets = [Target(key_id, "owner", tuple(sorted(every)), 0)]
-        decision_id, envelope = retirement.sign(retirement.Retirement("retire", targets, frozenset(), None))
+        decision_id, envelope = retirement.sign("retire", targets, "anna has left")
         decisions.create(vault, decision_id, envelope, targets)
     before = list_paths(firm, "shares/")
     for name, gone in (("ben", 0), ("carl", 0), ("emil", 1)):  # a quorum without the successor is not enough
