@@ -450,8 +450,7 @@ def test_millions_of_empty_pieces_are_no_work(
             opened(bomb, key)
         mail = smime.recover(b"Content-Type: application/pkcs7-mime\n\n" + bomb, [key])
         assert isinstance(mail.error, _errors.DataTooLarge)
-        # Walking up to the limit twice takes over three seconds on a slow machine with the oldest Python.
-        assert time.process_time() - started < 15
+        assert time.process_time() - started < 3
 
 
 def test_bombs_take_no_time(people: dict[str, encrypted_mail.Person]) -> None:
