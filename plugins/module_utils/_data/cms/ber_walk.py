@@ -114,6 +114,8 @@ def _gather(data: Any, start: int, stop: int, pieces: list[Any], depth: int) -> 
         if tag == OCTETS:
             pieces.append(data[begin:end])
         elif tag == OCTETS | CONSTRUCTED and depth < _DEEPEST_PIECES:
+            if begin == end:
+                continue
             _gather(data, begin, end, pieces, depth + 1)
         else:
             raise DataDamaged("a constructed octet string contains an element of another type")
@@ -160,6 +162,12 @@ def _find_end_mark(data: Any, place: int, end: int) -> int:
                 return place
             place += 2
             continue
+        # As in ``read_element``, a small element is skipped without a call.
+        if end >= place + 2 and data[place + 1] < 0x80 and data[place] & 0x1F != 0x1F:
+            behind = place + 2 + data[place + 1]
+            if behind <= end:
+                place = behind
+                continue
         dummy, start, stop = read_header(data, place, end)
         if stop is None:
             depth += 1
