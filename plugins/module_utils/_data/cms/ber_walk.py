@@ -110,7 +110,9 @@ def read_octets(data: Any, octet_string: tuple[int, int, int, int]) -> list[Any]
 
 
 def _gather(data: Any, start: int, stop: int, pieces: list[Any], depth: int) -> None:
-    for tag, begin, end, dummy in walk_children(data, start, stop):
+    place = start
+    while place < stop:
+        tag, begin, end, place = read_element(data, place, stop)
         if tag == OCTETS:
             pieces.append(data[begin:end])
         elif tag == OCTETS | CONSTRUCTED and depth < _DEEPEST_PIECES:
