@@ -32,16 +32,6 @@ from keyops_agent.directory import AgentDirectory, fill_defaults, read_yaml
 from keyops_agent.questions import Question
 
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
-#: By module, the directories of its entry file and of its flow.
-_PARTS = {
-    "recovery_approval": ("_approvals", "recover"),
-    "decision_approval": ("_approvals", "decide"),
-    "freeze_lift": ("_approvals", "recover"),
-    "agent_proof": ("_membership", "prove"),
-    "share_handover": ("_membership", "succeed"),
-    "share_repair": ("_membership", "succeed"),
-    "share_takeover": ("_membership", "succeed"),
-}
 
 
 def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
@@ -73,9 +63,8 @@ def open_server(path: Path) -> Vault:
 
 def carry_out(vault: Vault, question: Question, options: dict, on_rows: Callable[[int], None]) -> dict:
     """The module's result; ``on_rows`` is told how many shares each call has handled."""
-    subject, journey = _PARTS[question.module]
-    entry = importlib.import_module(f"{_PLUGINS}.plugin_utils.{subject}.{question.module}")
-    flow = importlib.import_module(f"{_PLUGINS}.module_utils._flow.{journey}.{question.module}")
+    entry = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
+    flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
     params = {**options, **question.options}
 
     def call(step: str | None, relay: object = None) -> HostReply:

@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ObjectNotFound,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (

@@ -15,7 +15,6 @@ from contextlib import contextmanager
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -24,10 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestMismatch,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from keyops_agent.directory import AgentDirectory, needs_pin
 
@@ -113,7 +113,7 @@ def ask_passphrase(own: AgentDirectory) -> str | None:
     """None if no key file is encrypted."""
     for path in own.key_files:
         with contextlib.suppress(FileError, KeyUnreadable):  # the step that needs this key reports it
-            if key_file.is_encrypted(_files.read_file(path)):
+            if key_file.is_encrypted(safe_files.read_file(path)):
                 return ask("Passphrase of your keys", is_secret=True)
     return None
 
@@ -123,7 +123,7 @@ def ask_right_passphrase(own: AgentDirectory) -> str | None:
     for _try in range(_TRIES):
         typed = ask_passphrase(own)
         try:
-            key_file.read_parts(_files.read_file(own.key_files[0]), typed)
+            key_file.read_parts(safe_files.read_file(own.key_files[0]), typed)
         except WrongPassphrase:
             say("Wrong passphrase.")
         else:

@@ -12,8 +12,9 @@ from pathlib import Path
 
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
@@ -48,7 +49,7 @@ class AgentDirectory:
     def read_certificate(self, kind: str) -> bytes:
         """DER, expired or not."""
         path = self.locate(kind, "pem")
-        return agent_certificate.read_certificate(_files.read_file(path), path, None, loads_key=False)
+        return agent_certificate.read_certificate(safe_files.read_file(path), path, None, loads_key=False)
 
     def make_key_options(self, passphrase: str | None, pin: str | None) -> dict:
         """The options of the modules that use an agent's keys."""

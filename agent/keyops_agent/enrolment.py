@@ -16,25 +16,26 @@ from typing import Any
 import yaml
 from cryptography import x509
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_trial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import (
-    agent_certificates,
-    agent_post_quantum_key,
-    agent_trial,
-    csr,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
+    agent_certificates,
+    agent_post_quantum_key,
+    csr,
+    private_key,
+)
 from keyops_agent.directory import KINDS, AgentDirectory, fill_defaults
 
 
 def generate_keys(own: AgentDirectory, options: dict, algorithms: Mapping[str, str], findings: Sequence[str]) -> None:
     """Generate the missing keys and their CSRs. Existing keys are kept."""
-    _files.make_private_folder(str(own.path))
+    safe_files.make_private_folder(str(own.path))
     csr_spec: Any = _options.REQUESTED_KEYS["keys"]["options"]
     keys, requests = [], []
     for kind in (kind for kind in own.keys if kind != "post_quantum"):
@@ -53,7 +54,7 @@ def generate_keys(own: AgentDirectory, options: dict, algorithms: Mapping[str, s
     if len(own.key_files) < len(own.keys):
         noted = {f"keyops_agent_{kind}_key": own.keys.get(kind, "") for kind in KINDS}
         noted.update({f"keyops_agent_{kind}_algorithm": name for kind, name in algorithms.items()})
-        _files.replace(_files.NewFile(str(own.path / "places.yml"), yaml.safe_dump(noted, width=1000).encode()))
+        safe_files.replace(safe_files.NewFile(str(own.path / "places.yml"), yaml.safe_dump(noted, width=1000).encode()))
 
 
 def certify(own: AgentDirectory, options: dict, days: int, ending: str = "pem") -> None:
@@ -74,7 +75,7 @@ def renew(own: AgentDirectory, options: dict, days: int) -> None:
     if signing.issuer != signing.subject:
         raise OptionError(f"a CA issued your certificates: put its new ones into {own.path}, and run enrol again")
     for kind in own.keys:
-        _files.remove(own.locate(kind, "pem.new"))
+        safe_files.remove(own.locate(kind, "pem.new"))
     certify(own, options, days, "pem.new")
     for kind in own.keys:
         shutil.copyfile(own.locate(kind, "pem"), own.locate(kind, "pem.old"))
@@ -87,7 +88,7 @@ def write_public_file(own: AgentDirectory) -> Path:
     for kind in own.keys:
         certificate = pem.write("CERTIFICATE", own.read_certificate(kind)).decode()
         text += f"{kind}_certificate: |\n{textwrap.indent(certificate, '  ')}"
-    _files.replace(_files.NewFile(str(own.path / "agent.yml"), text.encode(), 0o644))
+    safe_files.replace(safe_files.NewFile(str(own.path / "agent.yml"), text.encode(), 0o644))
     return own.path / "agent.yml"
 
 

@@ -15,8 +15,8 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
 from keyops_agent.directory import AgentDirectory
@@ -29,15 +29,15 @@ def change(own: AgentDirectory, old: str | None, new: str) -> None:
     with _locked(own):
         files = []
         for path in own.key_files:
-            content = _files.read_file(path)
+            content = safe_files.read_file(path)
             try:
                 key_file.check_only_key(content)
                 key = pkcs8.compose(key_file.read_parts(content, old))  # with its attributes, which bind its usage
             except KeyopsError as error:
                 raise type(error)(f"{path}: {error}. Nothing was changed") from error
-            files.append(_files.NewFile(path + _NEW, key_file.serialize_pkcs8(key, new)))
-        _files.replace_all(files)
-        _files.replace(_files.NewFile(str(own.path / _MARKER), b""))
+            files.append(safe_files.NewFile(path + _NEW, key_file.serialize_pkcs8(key, new)))
+        safe_files.replace_all(files)
+        safe_files.replace(safe_files.NewFile(str(own.path / _MARKER), b""))
     settle(own)
 
 
@@ -47,10 +47,10 @@ def settle(own: AgentDirectory) -> bool:
         is_committed = (own.path / _MARKER).exists()
         for path in (path for path in own.key_files if os.path.exists(path + _NEW)):
             if is_committed:
-                _files.replace(_files.NewFile(path, _files.read_file(path + _NEW)))
-            _files.remove(path + _NEW)
+                safe_files.replace(safe_files.NewFile(path, safe_files.read_file(path + _NEW)))
+            safe_files.remove(path + _NEW)
         if is_committed:
-            _files.remove(str(own.path / _MARKER))
+            safe_files.remove(str(own.path / _MARKER))
     return is_committed
 
 

@@ -18,27 +18,24 @@ from itertools import chain
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed import change_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.share_handover import read_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze, spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import read_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
     RETIRE_REVISION,
     SHARE_PURPOSES,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
-    decision_approval,
-    decisions,
-    stored_requests,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent.listings import Line, Listing
 

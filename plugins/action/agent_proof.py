@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.agent_proof import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.agent_proof import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.agent_proof import run
 
 
 class ActionModule(LifecycleAction):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.archive_status import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultInfoAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.archive_status import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.archive_status import run
 
 
 class ActionModule(VaultInfoAction):

@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.modules.fleet_audit import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_audit import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_audit import run
 
 #: Large, and shown already by the tasks that they come from; passphrases of ``keyops_keys`` may be among them.
 _NOT_SHOWN = ("gathered", "declared", "tokens")

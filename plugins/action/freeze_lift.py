@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.freeze_lift import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.freeze_lift import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.freeze_lift import run
 
 
 class ActionModule(LifecycleAction):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.handover_completion import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handover_completion import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.handover_completion import run
 
 
 class ActionModule(LifecycleAction):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.modules.host_retirement import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_retirement import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.host_retirement import run
 
 
 class ActionModule(LifecycleAction):

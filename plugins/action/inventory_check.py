@@ -11,14 +11,14 @@ from collections.abc import Iterable, Iterator
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     host_patterns,
-    inventory_check,
     required_hosts,
     variable_names,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate, variables_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.inventory_check import Host
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import inventory_check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host
 
 
 class ActionModule(LifecycleAction):

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_archive import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_archive import run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive import run
 
 
 class ActionModule(LifecycleAction):

@@ -10,7 +10,7 @@ from ansible_collections.keyops.lifecycle.plugins.modules.key_rotation_info impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import load_filters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_rotation_info import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_rotation_info import run
 
 load_filters()  # the role rotate uses one for each host
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.lost_key_info import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recovery.lost_key_info import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.lost_key_info import run
 
 
 class ActionModule(LifecycleAction):

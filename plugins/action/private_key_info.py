@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.private_key_info import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key_info import run
 
 
 class ActionModule(LifecycleAction):

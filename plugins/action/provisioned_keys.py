@@ -10,7 +10,7 @@ from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.provisioned_keys import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisioned_keys import run
 
 
 class ActionModule(LifecycleAction):

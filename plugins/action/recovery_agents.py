@@ -10,7 +10,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.modules.recovery_agents import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.recovery_agents import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_agents import run
 
 
 class ActionModule(LifecycleAction):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.revoked_certificates import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revoked_certificates import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.revoked_certificates import run
 
 
 class ActionModule(LifecycleAction):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.share_protection import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.share_protection import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.share_protection import run
 
 
 class ActionModule(LifecycleAction):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.share_repair import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.share_repair import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.share_repair import run
 
 
 class ActionModule(LifecycleAction):

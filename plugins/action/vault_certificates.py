@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_certificates import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.vault_certificates import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_certificates import run
 
 
 class ActionModule(VaultServerAction):

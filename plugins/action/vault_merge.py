@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_merge import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies.vault_merge import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_merge import run
 
 
 class ActionModule(LifecycleAction):

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_settings import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.vault_settings import run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_settings import run
 
 
 class ActionModule(VaultServerAction):

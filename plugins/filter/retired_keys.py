@@ -49,7 +49,7 @@ _value:
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
 #: The options of a key that also apply to its old keys.
 _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")

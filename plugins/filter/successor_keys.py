@@ -52,8 +52,8 @@ _value:
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate.rotation_files import aside, next_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import aside, next_of
 
 #: States of a key whose successor is made, certified, or ready.
 _COMING = ("due", "waiting", "ready")

@@ -17,9 +17,9 @@ import os
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 _FORMAT = "keyops-exported/1"
 _FIELDS = {"dest": str, "made": list}
@@ -30,7 +30,7 @@ _MADE = {
 _KEY = {"key": str, "key_id": str}
 _KEPT = 2
 #: Bytes of the older ones that no vault's log has yet, half of what is read: without a vault no event is ever written.
-_LARGEST = _files.DEFAULT_LIMIT // 2
+_LARGEST = safe_files.DEFAULT_LIMIT // 2
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Made:
 
     Attributes:
         digest: SHA-256 of the file; empty for a key on a token.
-        facts: public facts (_flow/export/export_sources.py).
+        facts: public facts (_export/export_sources.py).
         keys: ``{"key", "key_id"}`` of each key.
         password_digest: SHA-256 of the message with its password, or empty.
         pending: base64 of that message, as long as the vault does not have it; ciphertext.
@@ -64,7 +64,7 @@ def read(state_dir: str, dest: str) -> tuple[Made, ...]:
         FileError: it cannot be read.
     """
     path = _make_path(state_dir, dest)
-    existing = _files.read_existing(path)
+    existing = safe_files.read_existing(path)
     if existing is None:
         return ()
     value = _load(path, existing.content)
@@ -90,7 +90,9 @@ def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
         return
     for path in (os.path.join(folder, name) for name in names if name.endswith(".json")):
         try:
-            yield from (export["digest"] for export in _load(path, _files.read_file(path))["made"] if export["digest"])
+            yield from (
+                export["digest"] for export in _load(path, safe_files.read_file(path))["made"] if export["digest"]
+            )
         except (FileError, StateError) as error:
             problems.append(str(error))
 
@@ -113,13 +115,13 @@ def write(state_dir: str, dest: str, made: tuple[Made, ...]) -> None:
     Raises:
         FileError: the state folder cannot be used.
     """
-    _files.make_private_folder(os.path.join(state_dir, "exports"))
+    safe_files.make_private_folder(os.path.join(state_dir, "exports"))
     value = {
         "format": _FORMAT,
         "dest": dest,
         "made": [asdict(export) for export in (*_list_unlogged(made), *made[-_KEPT:])],
     }
-    _files.replace(_files.NewFile(_make_path(state_dir, dest), canonical.dumps(value)))
+    safe_files.replace(safe_files.NewFile(_make_path(state_dir, dest), canonical.dumps(value)))
 
 
 def _list_unlogged(made: tuple[Made, ...]) -> list[Made]:

@@ -35,8 +35,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import (
     _vault_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, require_libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 
 

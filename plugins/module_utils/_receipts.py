@@ -17,9 +17,9 @@ import os
 import re
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 
 _FORMAT, _WITH_PLACE = "keyops-receipt/1", "keyops-receipt/2"
@@ -46,7 +46,7 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
         FileError: it cannot be read.
     """
     path = _make_path(state_dir, key_id)
-    existing = _files.read_existing(path)
+    existing = safe_files.read_existing(path)
     if existing is None:
         return None
     try:
@@ -92,8 +92,10 @@ def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
         return
     for receipt in receipts:
         _check(receipt)
-    _files.make_private_folder(os.path.join(state_dir, "receipts"))
-    _files.replace_all([_files.NewFile(_make_path(state_dir, receipt.key_id), _dump(receipt)) for receipt in receipts])
+    safe_files.make_private_folder(os.path.join(state_dir, "receipts"))
+    safe_files.replace_all(
+        [safe_files.NewFile(_make_path(state_dir, receipt.key_id), _dump(receipt)) for receipt in receipts]
+    )
 
 
 def normalize_place(key: str) -> str:

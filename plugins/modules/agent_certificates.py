@@ -145,7 +145,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import agent_certificates
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_certificates
 
     run_module(ARGUMENT_SPEC, agent_certificates.run, required_together=[("wrapping_request", "wrapping_certificate")])
 

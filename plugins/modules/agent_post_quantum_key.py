@@ -118,7 +118,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import agent_post_quantum_key
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_post_quantum_key
 
     run_module(ARGUMENT_SPEC, agent_post_quantum_key.run)
 

@@ -102,7 +102,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.prove import agent_proof
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_proof
 
     run_module(ARGUMENT_SPEC, agent_proof.run)
 

@@ -149,7 +149,7 @@ ARGUMENT_SPEC = {**_options.VAULT, **_options.STATE_DIR, **_options.POLICY, **_o
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import csr
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr
 
     run_module(ARGUMENT_SPEC, csr.run)
 

@@ -197,7 +197,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.recover import freeze_lift
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import freeze_lift
 
     run_module(ARGUMENT_SPEC, freeze_lift.run)
 

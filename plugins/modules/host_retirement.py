@@ -119,7 +119,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import host_retirement
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import host_retirement
 
     run_module(ARGUMENT_SPEC, host_retirement.run)
 

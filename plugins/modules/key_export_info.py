@@ -98,7 +98,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export import key_export_info
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export_info
 
     run_module(ARGUMENT_SPEC, key_export_info.run)
 

@@ -144,7 +144,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import key_rotation
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_rotation
 
     run_module(ARGUMENT_SPEC, key_rotation.run)
 

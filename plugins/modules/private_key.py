@@ -216,7 +216,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
 
     run_module(ARGUMENT_SPEC, private_key.run)
 

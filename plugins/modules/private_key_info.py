@@ -805,7 +805,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import private_key_info
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 
     run_module(ARGUMENT_SPEC, private_key_info.run)
 

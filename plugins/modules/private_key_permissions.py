@@ -117,7 +117,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key_permissions
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_permissions
 
     run_module(ARGUMENT_SPEC, private_key_permissions.run)
 

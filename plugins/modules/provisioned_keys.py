@@ -140,7 +140,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.provision import provisioned_keys
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import provisioned_keys
 
     run_module(ARGUMENT_SPEC, provisioned_keys.run)
 

@@ -213,7 +213,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.recover import recovery_approval
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import recovery_approval
 
     run_module(ARGUMENT_SPEC, recovery_approval.run)
 

@@ -170,7 +170,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.recover import recovery_request
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import recovery_request
 
     run_module(ARGUMENT_SPEC, recovery_request.run)
 

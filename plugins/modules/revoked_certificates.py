@@ -107,7 +107,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import revoked_certificates
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates
 
     run_module(ARGUMENT_SPEC, revoked_certificates.run)
 

@@ -233,7 +233,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed import share_repair
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import share_repair
 
     run_module(ARGUMENT_SPEC, share_repair.run)
 

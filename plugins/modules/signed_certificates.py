@@ -129,7 +129,7 @@ ARGUMENT_SPEC = _options.SIGNING_CA
 def main() -> None:
     """Run the flow."""
     # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import signed_certificates
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
     run_module(ARGUMENT_SPEC, signed_certificates.run)
 

@@ -48,7 +48,7 @@ begin = time.perf_counter()
 import json, resource, sys
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 import importlib
-flow, module = importlib.import_module(base + "_flow.decrypt.data_recovery"), importlib.import_module(base + "_module")
+flow, module = importlib.import_module(base + "_tasks.data_recovery"), importlib.import_module(base + "_module")
 ready, before = time.perf_counter(), time.process_time()
 found = flow.run(module.HostTask(json.load(sys.stdin)))
 ended = time.perf_counter()

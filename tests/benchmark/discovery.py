@@ -51,7 +51,7 @@ import sys
 sys.path.insert(0, sys.argv[1])
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import host_search
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
 found = search.run(search.Wanted((sys.argv[3],), Bounds()))
 mode, owner, group = host_search.mode_of, host_search.owner_of, host_search.group_of
 for one in found.keys:

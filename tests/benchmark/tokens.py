@@ -52,7 +52,7 @@ with token.open(rw=True, user_pin=asked["pin"]) as session:
 _TASK = """
 import json, sys, time
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
 asked = json.load(sys.stdin)
 begin = time.perf_counter()
 done = private_key.run(_module.HostTask(asked["params"]))

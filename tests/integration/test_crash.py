@@ -30,8 +30,8 @@ from killing import die_after, kill_all_with, processes_with, run_in_child
 from local_play import OWN_PYTHON, Controller, archiving, recovering
 from outside import HostFolder
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 
@@ -86,7 +86,7 @@ def kill_after_each_effect(rounds: Rounds, job: Job) -> int:
 
 def _die_after(number: int, work: Callable[[], object]) -> None:
     """In the child: the process kills itself when so many effects have happened."""
-    effects = ((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (_files, "remove"))
+    effects = ((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (safe_files, "remove"))
     die_after(number, work, effects)
 
 

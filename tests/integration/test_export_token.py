@@ -25,7 +25,7 @@ _ENDED = """
 import json, os, sys
 asked = json.load(sys.stdin)
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export import key_export
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing
 def ended(*given):
     print("{}", flush=True)

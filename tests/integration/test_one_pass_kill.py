@@ -17,11 +17,11 @@ from killing import die_after, run_in_child
 from outside import key_id, look_at_vault
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
-EFFECTS = ((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (_files, "remove"))
+EFFECTS = ((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (safe_files, "remove"))
 OPTIONS = {"generate": "private_key", "archive": "key_archive", "request": "csr", "certify": "key_certificate"}
 
 

@@ -27,8 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, place_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault

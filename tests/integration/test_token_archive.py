@@ -34,7 +34,7 @@ _SEAL = """
 import json, sys
 asked = json.loads(sys.stdin.readline())
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import key_archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_archive
 planted = bytes.fromhex(asked["planted"])
 done = key_archive.run(_module.HostTask(*asked["task"]))
 print(json.dumps(done.relay), flush=True)

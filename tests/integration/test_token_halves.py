@@ -39,7 +39,7 @@ print(json.dumps({}))
 _IS_BACK = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.recover import keys_into_tokens
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
 asked = json.load(sys.stdin)
 try:
     with keys_into_tokens.opened([asked["item"]], None) as places:

@@ -31,8 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     TokenError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library, objects
 
 LABELS = [f"label-{number}" for number in range(8)]

@@ -14,7 +14,7 @@ import story
 from outside import HostFolder, VaultFile, check_nothing_lost, look_at_host, look_at_vault
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_archive_info
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 KEYS = [f"{number}.key" for number in range(5)]

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export import key_export
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 from ansible_collections.keyops.lifecycle.plugins.modules.key_export import ARGUMENT_SPEC
 
 #: Of files that are made while a test runs.

@@ -14,9 +14,9 @@ from pathlib import Path
 import story
 from outside import digest, key_id, look_at_vault
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 _PAGE = Path(__file__).resolve().parents[2] / "docs/reference/rotation.md"
@@ -24,7 +24,7 @@ _CERTIFY = re.compile(r"`certify\.yml`, .*?```yaml\n(.*?)```", re.DOTALL)
 
 #: What has a durable effect in a rotation (killing.die_after).
 EFFECTS = (
-    *((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (_files, "remove")),
+    *((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (safe_files, "remove")),
     *((rotation_files, "keep"), (rotation_files, "move")),
 )
 #: Names of the keys: two that decrypt, one of them without a certificate, and one that signs.

@@ -25,15 +25,13 @@ from made_keys import make_certificate
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.agent_post_quantum_key import (
-    run as make_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_post_quantum_key import run as make_key
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -52,11 +50,10 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Argument spec, host's half and controller's half of a module."""
     flow = "key_rotation" if module == "key_rotation_info" else module
-    (entry,) = (_COLLECTION / "plugins/plugin_utils").glob(f"*/{module}.py")
-    names = [f"modules.{module}", f"plugin_utils.{entry.parent.name}.{module}"]
+    names = [f"modules.{module}", f"plugin_utils._tasks.{module}"]
     # A module that works on the controller alone has no flow.
-    for path in (_COLLECTION / "plugins/module_utils/_flow").glob(f"*/{flow}.py"):
-        names.append(f"module_utils._flow.{path.parent.name}.{flow}")
+    if (_COLLECTION / f"plugins/module_utils/_tasks/{flow}.py").exists():
+        names.append(f"module_utils._tasks.{flow}")
     described, controller, *host = (importlib.import_module(f"{_PLUGINS}.{name}") for name in names)
     return described.ARGUMENT_SPEC, host[0].run if host else controller.run, controller.run
 
@@ -69,9 +66,8 @@ def _is_guarded(module: str) -> bool:
 
 def run_flow(module: str, **options: object) -> FlowResult:
     """Run the host's half of a module that takes no vault."""
-    (path,) = (_COLLECTION / "plugins/module_utils/_flow").glob(f"*/{module}.py")
     spec = importlib.import_module(f"{_PLUGINS}.modules.{module}").ARGUMENT_SPEC
-    flow = importlib.import_module(f"{_PLUGINS}.module_utils._flow.{path.parent.name}.{module}")
+    flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{module}")
     validated = ArgumentSpecValidator(spec).validate(options)
     assert not validated.error_messages
     return flow.run(HostTask(validated.validated_parameters))

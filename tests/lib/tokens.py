@@ -30,8 +30,6 @@ NSS = "/usr/lib/x86_64-linux-gnu/libsoftokn3.so"
 OPENCRYPTOKI = "/usr/lib/x86_64-linux-gnu/pkcs11/libopencryptoki.so"
 TPM = "/usr/lib/x86_64-linux-gnu/pkcs11/libtpm2_pkcs11.so"
 
-_FLOWS = Path(__file__).parents[2] / "plugins" / "module_utils" / "_flow"
-
 _CHILD = """
 import importlib, json, sys
 asked = json.load(sys.stdin)
@@ -92,9 +90,8 @@ class Store:
         self, flow: str, check: bool = False, step: str | None = None, relay: object = None, **params: object
     ) -> dict:
         """What the flow of this module returns, or its error's class and message."""
-        (file,) = _FLOWS.glob(f"*/{flow}.py")
         asked = {
-            "module": f"_flow.{file.parent.name}.{flow}",
+            "module": f"_tasks.{flow}",
             "params": params,
             "check": check,
             "step": step,

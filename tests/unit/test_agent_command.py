@@ -17,9 +17,9 @@ import story
 import yaml
 from click.testing import CliRunner
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import read_agent
@@ -90,7 +90,7 @@ def test_a_killed_change_leaves_one_passphrase(enrolled, tmp_path):
         own = shutil.copytree(enrolled, tmp_path / str(number))
         work = partial(passphrases.change, directory.read(own), OLD, NEW)
         killed = killing.run_in_child(
-            partial(killing.die_after, number, work, [(Draft, "rename"), (_files, "remove")])
+            partial(killing.die_after, number, work, [(Draft, "rename"), (safe_files, "remove")])
         )[0]
         outcomes.add(tuple(run(own, "check", typed=[text]).exit_code for text in (OLD, NEW)))
         assert len(read_files(own)) == 4

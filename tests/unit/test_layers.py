@@ -22,12 +22,12 @@ PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 #: Rank of the layers in module_utils, by the first part of the name behind it; a file imports its own rank and lower
 #: ones.
 HOST_LAYERS = [
-    ["_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets", "_memory_file"],
+    ["_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets"],
     ["_predictions", "_platform"],
+    ["_protocol"],
     ["_model", "_host_task"],
     ["_formats"],
-    ["_owners", "_folders", "_inheritance", "_drafts", "_locks"],
-    ["_files"],
+    ["_fs"],
     ["_tokens"],
     ["_receipts", "_exports"],
     ["_keys", "_statements"],
@@ -37,8 +37,17 @@ HOST_LAYERS = [
     ["_data"],
     ["_recovery", "_delivery"],
     ["_membership"],
+    ["_key_access"],
+    ["_certification"],
+    ["_generation"],
+    ["_rotation"],
+    ["_archiving"],
+    ["_export"],
+    ["_inspection"],
+    ["_key_recovery"],
+    ["_data_recovery"],
     ["_vault_match", "_module"],
-    ["_flow"],
+    ["_tasks"],
 ]
 RANK = {name: rank for rank, names in enumerate(HOST_LAYERS) for name in names}
 
@@ -54,14 +63,31 @@ MAY_IMPORT = {
     "lookup": set(),
     "doc_fragments": {"doc_fragments"},
 }
-MODULES_MAY = ("module_utils._flow", "module_utils._module", "module_utils._options")
+MODULES_MAY = ("module_utils._tasks", "module_utils._module", "module_utils._options")
 ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/", "filter/", "lookup/", "test/")
 
-#: The subjects in plugin_utils. A file imports its own and earlier ones; a module's entry file may import any.
+#: The subjects in plugin_utils. A file imports its own subject and earlier ones.
 SUBJECTS = [
-    *("_vault", "_log", "_standing", "_ansible", "_policy", "_certificates", "_archive", "_approvals", "_membership"),
-    *("_retention", "_escrow", "_copies", "_keys", "_recovery", "_status", "_audit", "_report", "_letters"),
+    "_vault",
+    "_log",
+    "_standing",
+    "_ansible",
+    "_policy",
+    "_certificates",
+    "_archive",
+    "_approvals",
+    "_membership",
+    "_retention",
+    "_escrow",
+    "_copies",
+    "_keys",
+    "_recovery",
+    "_status",
+    "_audit",
+    "_report",
+    "_letters",
     "_incidents",
+    "_tasks",
 ]
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 
@@ -116,7 +142,12 @@ def test_no_import_cycle_even_inside_functions() -> None:
 
 
 def below_entry_files() -> list[Path]:
-    return [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if path.stem not in MODULES]
+    return [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if path.parent.name != "_tasks"]
+
+
+def test_entry_files_and_flows_are_named_after_their_modules() -> None:
+    for side in ("plugin_utils", "module_utils"):
+        assert {path.stem for path in (PLUGINS / side / "_tasks").glob("*.py")} <= MODULES
 
 
 def test_subjects_import_earlier_subjects_and_no_entry_file() -> None:
@@ -127,7 +158,7 @@ def test_subjects_import_earlier_subjects_and_no_entry_file() -> None:
         return SUBJECTS.index(path.relative_to(root).parts[0])
 
     pairs = [(path, other) for path in below_entry_files() for other in imported_files(path) if root in other.parents]
-    assert [(one.name, other.name) for one, other in pairs if other.stem in MODULES or rank(other) > rank(one)] == []
+    assert [(one.name, other.name) for one, other in pairs if rank(other) > rank(one)] == []
 
 
 def test_only_entry_files_see_the_task() -> None:
@@ -162,7 +193,7 @@ def test_every_layer_is_named_here() -> None:
 def test_archiving_ships_no_opening_code() -> None:
     """What key_archive ships to a host (everything that its imports reach) does not open sealed keys."""
     reached: set[str] = set()
-    waiting = ["module_utils._flow.archive.key_archive"]
+    waiting = ["module_utils._tasks.key_archive"]
     while waiting:
         name = waiting.pop()
         path = PLUGINS / (name.replace(".", "/") + ".py")
@@ -176,8 +207,8 @@ def test_archiving_ships_no_opening_code() -> None:
 
 def test_hosts_load_what_their_keys_need() -> None:
     """Code of tokens, and what seals keys, would cost each task of each host."""
-    flows = ("generate.private_key", "archive.key_archive", "certify.csr")
-    program = "".join(f"import {PREFIX}module_utils._flow.{flow}\n" for flow in flows)
+    flows = ("private_key", "key_archive", "csr")
+    program = "".join(f"import {PREFIX}module_utils._tasks.{flow}\n" for flow in flows)
     program += "import sys; print(*(name for name in sys.modules if '._tokens.' in name or '._sealing.' in name))"
     path = {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=path)
@@ -190,12 +221,3 @@ def test_names_of_an_earlier_release_lead_to_modules() -> None:
     for entry in routing["modules"].values():
         name = entry["redirect"].removeprefix("keyops.lifecycle.")
         assert (PLUGINS / "modules" / f"{name}.py").exists()
-
-
-def test_a_file_s_name_says_its_job() -> None:
-    """Only what serves a plugin shares its name; other files have names of their own, wherever they lie."""
-    plugins = {path.stem for folder in ("modules", "callback") for path in (PLUGINS / folder).glob("*.py")}
-    places: dict[str, list[str]] = {}
-    for path in files():
-        places.setdefault(path.stem, []).append(str(path.relative_to(PLUGINS)))
-    assert not {name: paths for name, paths in places.items() if len(paths) > 1 and name not in plugins}

@@ -19,12 +19,12 @@ import pytest
 import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
-KEY_REMOVAL = "module_utils/_flow/key_removal.py"
+KEY_REMOVAL = "module_utils/_key_access/key_removal.py"
 
 #: Functions that remove or overwrite, and helpers that do so for any caller.
 DESTRUCTIVE = re.compile(
     r"""(.*\.)?(
-        _files\.(remove|replace|replace_all)
+        safe_files\.(remove|replace|replace_all)
         | os\.(remove|removedirs|rename|renames|replace|truncate|ftruncate|O_TRUNC)
         | shutil\.(?!which$)\w+
         | importing\.remove | rotation_files\.move | calls\.init_token
@@ -66,69 +66,69 @@ SAFE = {
         "written": DECRYPTED,
     },
     "module_utils/_data/unpacked.py": {"_sweep": TEMPORARY, "hidden_folder": TEMPORARY},
-    "module_utils/_drafts.py": {"Draft.close": TEMPORARY, "Draft.rename": PRIMITIVE},
+    "module_utils/_fs/draft_files.py": {"Draft.close": TEMPORARY, "Draft.rename": PRIMITIVE},
     "module_utils/_exports.py": {"write": STATE},
-    "module_utils/_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
-    "module_utils/_flow/certify/csr.py": {"_carry_out": NO_KEY},
-    "module_utils/_flow/certify/installed_certificates.py": {"store": STATE},
-    "module_utils/_flow/certify/kept_requests.py": {"KeptRequests.forget": STATE, "KeptRequests.keep": STATE},
-    "module_utils/_flow/certify/key_certificate.py": {
+    "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
+    "module_utils/_tasks/csr.py": {"_carry_out": NO_KEY},
+    "module_utils/_certification/installed_certificates.py": {"store": STATE},
+    "module_utils/_certification/kept_requests.py": {"KeptRequests.forget": STATE, "KeptRequests.keep": STATE},
+    "module_utils/_tasks/key_certificate.py": {
         "_write": NO_KEY,
         "run": "a CA's reply at a name that the collection derives, after it was evaluated",
     },
-    "module_utils/_flow/certify/key_services.py": {"_compare": STATE, "run": NO_KEY},
-    "module_utils/_flow/certify/refused_replies.py": {"forget": STATE, "keep": STATE},
-    "module_utils/_flow/certify/requester_certificate.py": {"run": "replaces only a self-signed certificate"},
-    "module_utils/_flow/certify/webroot_challenges.py": {"publish": "ACME challenges", "withdraw": "ACME challenges"},
-    "module_utils/_flow/decrypt/data_report.py": {"Report._note": STATE, "Report.forget": STATE},
-    "module_utils/_flow/decrypt/single_outputs.py": {"create": DECRYPTED},
-    "module_utils/_flow/export/export_tokens.py": {
+    "module_utils/_tasks/key_services.py": {"_compare": STATE, "run": NO_KEY},
+    "module_utils/_certification/refused_replies.py": {"forget": STATE, "keep": STATE},
+    "module_utils/_tasks/requester_certificate.py": {"run": "replaces only a self-signed certificate"},
+    "module_utils/_certification/webroot_challenges.py": {"publish": "ACME challenges", "withdraw": "ACME challenges"},
+    "module_utils/_data_recovery/data_report.py": {"Report._note": STATE, "Report.forget": STATE},
+    "module_utils/_data_recovery/single_outputs.py": {"create": DECRYPTED},
+    "module_utils/_export/export_tokens.py": {
         "Cards.write": "fragments, and the new copy of a key whose source still exists"
     },
-    "module_utils/_flow/export/key_export.py": {"_write": NO_KEY},
-    "module_utils/_flow/generate/keys_on_tokens.py": {
+    "module_utils/_tasks/key_export.py": {"_write": NO_KEY},
+    "module_utils/_generation/keys_on_tokens.py": {
         "Tokens._check_labels": NEW_OBJECT,
         "Tokens._find_replaced": STATE,
         "Tokens._heal": "fragments, and completes a replacement that had a permit and was interrupted",
         "Tokens._put": STATE,
         "Tokens.survey": FRAGMENT,
     },
-    "module_utils/_flow/recover/keys_into_tokens.py": {"TokenPlaces.write": FRAGMENT, "_try": NEW_OBJECT},
-    "module_utils/_flow/recover/recovered_certificates.py": {
+    "module_utils/_key_recovery/keys_into_tokens.py": {"TokenPlaces.write": FRAGMENT, "_try": NEW_OBJECT},
+    "module_utils/_key_recovery/recovered_certificates.py": {
         "write": "refuses a file that holds anything but certificates of the key"
     },
-    "module_utils/_flow/rotate/host_retirement.py": {
+    "module_utils/_tasks/host_retirement.py": {
         "run": "the state directory; its requester's key only signs, and its ephemeral keys serve open requests"
     },
-    "module_utils/_flow/rotate/key_rotation.py": {
+    "module_utils/_tasks/key_rotation.py": {
         "_keep_encoding": "writes the same key as DER",
         "_remove_signing_key": CERTIFICATE,
         "_switch": "the old key has its second name before the successor takes the first",
     },
-    "module_utils/_flow/rotate/rotation_certificates.py": {
+    "module_utils/_rotation/rotation_certificates.py": {
         "bundle_next": "writes the same key together with its certificate",
         "convert_next": CERTIFICATE,
     },
-    "module_utils/_flow/rotate/rotation_files.py": {
+    "module_utils/_rotation/rotation_files.py": {
         "forget": STATE,
         "keep": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
         "move_public": CERTIFICATE,
         "write_begun": STATE,
     },
-    "module_utils/_flow/rotate/rotation_notes.py": {"add": STATE},
-    "module_utils/_flow/rotate/rotation_on_tokens.py": {
+    "module_utils/_rotation/rotation_notes.py": {"add": STATE},
+    "module_utils/_rotation/rotation_on_tokens.py": {
         "_give_label": "the same key exists under its new label",
         "_remove_lone_half": FRAGMENT,
         "_set_aside_parts": FRAGMENT,
     },
-    "module_utils/_flow/tokens/hsm_certificate.py": {"_remove": "certificate objects"},
-    "module_utils/_flow/tokens/hsm_token.py": {
+    "module_utils/_tasks/hsm_certificate.py": {"_remove": "certificate objects"},
+    "module_utils/_tasks/hsm_token.py": {
         "_carry_out": "NOT checked: erases a token with objects, but only if destroy_objects has its serial number"
     },
-    "module_utils/_flow/tokens/open_tokens.py": {"OpenToken.remove_leftovers": FRAGMENT},
-    "module_utils/_folders.py": {"_remove_unlocked": TEMPORARY},
-    "module_utils/_locks.py": {"_NamedLock.release": TEMPORARY, "_NamedLock.take": TEMPORARY},
+    "module_utils/_key_access/open_tokens.py": {"OpenToken.remove_leftovers": FRAGMENT},
+    "module_utils/_fs/safe_directories.py": {"_remove_unlocked": TEMPORARY},
+    "module_utils/_fs/file_locks.py": {"_NamedLock.release": TEMPORARY, "_NamedLock.take": TEMPORARY},
     "module_utils/_receipts.py": {"write_receipts": STATE},
     "module_utils/_recovery/open_requests.py": {
         "remove": "the ephemeral key of a recovery request, which can be repeated",
@@ -160,11 +160,11 @@ SAFE = {
         "Copier._complete": "objects in the new vault that are destroyed in the old one",
         "Copier._copy": "objects in the new vault that are destroyed in the old one",
     },
-    "plugin_utils/_escrow/deposit_verification.py": {"_write_receipt": OWN_FORMAT},
-    "plugin_utils/_escrow/escrow_deposit.py": {"_remove": OWN_NAME, "run": OWN_FORMAT},
-    "plugin_utils/_incidents/key_compromise.py": {"_write_report": OWN_FORMAT},
+    "plugin_utils/_tasks/deposit_verification.py": {"_write_receipt": OWN_FORMAT},
+    "plugin_utils/_tasks/escrow_deposit.py": {"_remove": OWN_NAME, "run": OWN_FORMAT},
+    "plugin_utils/_tasks/key_compromise.py": {"_write_report": OWN_FORMAT},
     "plugin_utils/_letters/armour.py": {"write": OWN_NAME},
-    "plugin_utils/_letters/recovery_agents.py": {
+    "plugin_utils/_tasks/recovery_agents.py": {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
         "_Round.take_replies": "letters and replies",
     },
@@ -172,9 +172,9 @@ SAFE = {
     "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
     "plugin_utils/_log/known_heads.py": {"_remove": STATE},
     "plugin_utils/_report/audit_files.py": {"write_files": OWN_NAME},
-    "plugin_utils/_report/key_adoption.py": {"run": OWN_NAME},
-    "plugin_utils/_retention/key_destruction.py": {"_destroy": VAULT, "_destroy_old_shares": VAULT, "run": OWN_FORMAT},
-    "plugin_utils/_status/archive_status.py": {"_write": OWN_FORMAT},
+    "plugin_utils/_tasks/key_adoption.py": {"run": OWN_NAME},
+    "plugin_utils/_tasks/key_destruction.py": {"_destroy": VAULT, "_destroy_old_shares": VAULT, "run": OWN_FORMAT},
+    "plugin_utils/_tasks/archive_status.py": {"_write": OWN_FORMAT},
     "plugin_utils/_vault/carried.py": {"open_request.save": OWN_NAME},
     "plugin_utils/_vault/named.py": {"NamedVault._destroy": PRIMITIVE},
     "plugin_utils/_vault/servers/token_cache.py": {"_write": TEMPORARY},
@@ -267,10 +267,10 @@ def test_no_reason_is_stale():
 @pytest.mark.parametrize(
     "source",
     [
-        "from a import _files\n_files.remove(path)",
-        "from a import _files as files\nfiles.replace_all(new)",
-        "from a._files import replace as write\nwrite(new)",
-        "from a import _files\nwrite = _files.replace",
+        "from a import safe_files\nsafe_files.remove(path)",
+        "from a import safe_files as files\nfiles.replace_all(new)",
+        "from a.safe_files import replace as write\nwrite(new)",
+        "from a import safe_files\nwrite = safe_files.replace",
         "import os as system\nsystem.remove(path)",
         "from os import unlink\nunlink(path)",
         "from shutil import move\nmove(old, new)",
@@ -300,7 +300,7 @@ def test_only_private_key_authorizes_with_a_confirmation():
             is_authorize = isinstance(node, ast.Call) and ast.unparse(node.func).endswith("authorize")
             if is_authorize and not ast.unparse(node).endswith("confirmed={})"):
                 confirming.add((file, scope))
-    assert confirming == {("module_utils/_flow/generate/private_key.py", "_add_permit")}
+    assert confirming == {("module_utils/_tasks/private_key.py", "_add_permit")}
 
 
 def test_only_removal_check_supplies_the_confirmation():
@@ -308,7 +308,7 @@ def test_only_removal_check_supplies_the_confirmation():
     for file, source in _read_sources().items():
         if re.search(r"call\(\s*\"confirmed\"", source):
             senders.add(file)
-    controller = "plugin_utils/_keys/private_key.py"
+    controller = "plugin_utils/_tasks/private_key.py"
     assert senders == {controller}
 
     assigned = []

@@ -15,7 +15,6 @@ import os
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders, _locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -23,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 
 try:
@@ -61,8 +61,8 @@ class Records:
     def locked(self) -> Iterator[None]:
         """Create the directory if necessary, and keep other runs out; raises FileError."""
         for name in ("issued", "revoked"):
-            _folders.make_folder(os.path.join(self.path, name), 0o755)
-        with _locks.hold(self.path, ["ca"], _PATIENCE, _explain_blocked):
+            safe_directories.make_folder(os.path.join(self.path, name), 0o755)
+        with file_locks.hold(self.path, ["ca"], _PATIENCE, _explain_blocked):
             yield
 
     def check_writable(self) -> None:
@@ -70,7 +70,7 @@ class Records:
         path = self.path
         while not os.path.lexists(path):
             path = os.path.dirname(path)
-        _folders.check_writable(path)
+        safe_directories.check_writable(path)
         if os.path.lexists(self.path) and os.stat(self.path).st_uid not in (0, os.geteuid()):
             raise FileError(f"{self.path}: the directory belongs to another user")
 
@@ -80,8 +80,8 @@ class Records:
         for certificate in certificates:
             name = f"{identity.key_id_of_public_key(certificate.public_key())}-{certificate.serial_number:x}.pem"
             content = certificate.public_bytes(serialization.Encoding.PEM)
-            files.append(_files.NewFile(os.path.join(self.path, "issued", name), content, 0o644))
-        _files.write_new(files)
+            files.append(safe_files.NewFile(os.path.join(self.path, "issued", name), content, 0o644))
+        safe_files.write_new(files)
 
     def list_issued(self) -> list[tuple[str, str]]:
         """Key ID and serial number of each recorded certificate."""
@@ -93,8 +93,8 @@ class Records:
         files = []
         for revocation in revocations:
             path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
-            files.append(_files.NewFile(path, canonical.dumps({"format": _FORMAT, **asdict(revocation)}), 0o644))
-        _files.replace_all(files)
+            files.append(safe_files.NewFile(path, canonical.dumps({"format": _FORMAT, **asdict(revocation)}), 0o644))
+        safe_files.replace_all(files)
 
     def read_revocations(self) -> dict[str, Revocation]:
         """By serial number; raises StateError if one is damaged."""
@@ -108,7 +108,7 @@ class Records:
         except FileNotFoundError:
             return []
         except OSError as error:
-            raise _folders.explain_error(error, path) from error
+            raise safe_directories.explain_error(error, path) from error
 
 
 def _explain_blocked(_subject: str, holder: str) -> FileError:
@@ -117,7 +117,7 @@ def _explain_blocked(_subject: str, holder: str) -> FileError:
 
 def _read_revocation(path: str) -> Revocation:
     try:
-        value = canonical.load_object(_files.read_file(path), _FORMAT, _FIELDS)
+        value = canonical.load_object(safe_files.read_file(path), _FORMAT, _FIELDS)
         times.parse(value["revoked_at"])
         if value["reason"] not in REASONS or int(value["serial"], 16) <= 0:
             raise FormatError("its reason or serial number is invalid")

@@ -15,7 +15,6 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import BACKDATING, Authority, read_moment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -24,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 
 try:
@@ -44,7 +44,7 @@ class Crl:
             raise OptionError("crl_days: it must be 1 to 3650")
         self._authority, self._period = authority, datetime.timedelta(days=days)
         self.path, self._der_path = (os.path.join(records.path, name) for name in ("crl.pem", "crl.der"))
-        found = _files.read_existing(self.path, _LIMIT)
+        found = safe_files.read_existing(self.path, _LIMIT)
         try:
             self._present = x509.load_pem_x509_crl(found.content) if found else None
             self._entries = {f"{entry.serial_number:x}": _read_reason(entry) for entry in self._present or ()}
@@ -72,7 +72,7 @@ class Crl:
         """Whether ``write`` is needed."""
         if self._present is None or self.list_unlisted(revocations):
             return True
-        copy = _files.read_existing(self._der_path, _LIMIT)
+        copy = safe_files.read_existing(self._der_path, _LIMIT)
         if copy is None or copy.content != self._present.public_bytes(Encoding.DER):
             return True
         left = read_moment(self._present, "next_update") - times.now()
@@ -94,7 +94,7 @@ class Crl:
         number = max(int(now.timestamp()), self._read_number() + 1)
         signed = certificate_signature.sign(builder.add_extension(x509.CRLNumber(number), critical=False), key)
         forms = ((self.path, Encoding.PEM), (self._der_path, Encoding.DER))
-        _files.replace_all([_files.NewFile(path, signed.public_bytes(form), 0o644) for path, form in forms])
+        safe_files.replace_all([safe_files.NewFile(path, signed.public_bytes(form), 0o644) for path, form in forms])
         self._present = signed
 
     def _read_number(self) -> int:

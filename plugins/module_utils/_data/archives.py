@@ -22,10 +22,10 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encrypted_marks, unpacked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.archive_marks import ZIP, is_document
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, DataUnsupported
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 _NOT_READ = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")
 #: These may hold what nobody sees from outside.
@@ -169,7 +169,7 @@ def _write(member: _Member, folder: str) -> bool:
         if error.errno == errno.ENAMETOOLONG:
             return False
         unpacked.require_space(folder)
-        raise _folders.explain_error(error, path) from error
+        raise safe_directories.explain_error(error, path) from error
     return True
 
 

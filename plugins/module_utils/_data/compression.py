@@ -19,9 +19,9 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _memory_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import optional_programs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
 GZIP, BZIP2, XZ, ZSTD = "gzip", "bzip2", "xz", "zstd"
 BEGINNINGS = {
@@ -40,7 +40,7 @@ def decompress(kind: str, content: bytes, most: int) -> tuple[bytes, bool]:
         DataDamaged: it is cut off or altered.
         DataUnsupported: this host cannot do it.
     """
-    with _memory_file.opened(content) as file, opened(kind, file) as plain:
+    with memory_file.opened(content) as file, opened(kind, file) as plain:
         result = read_exactly(plain, most + 1)
     return result[:most], len(result) <= most
 
@@ -79,7 +79,7 @@ def begin_compression(kind: str) -> Any:
 def compress(kind: str, content: bytes) -> bytes:
     """The content, compressed in the same way."""
     if kind == ZSTD:
-        with _memory_file.opened(content) as file:
+        with memory_file.opened(content) as file:
             command = [_find_zstd(), "-qc"]
             return subprocess.run(command, stdin=file, capture_output=True, check=True).stdout  # noqa: S603
     packer = begin_compression(kind)

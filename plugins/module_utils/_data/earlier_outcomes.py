@@ -16,11 +16,11 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 _FORMAT = "keyops-data/1"
 _FIELDS = {
@@ -71,7 +71,7 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | No
 
     A file that is not as it should be costs no more than doing the work again.
     """
-    existing = _files.read_existing(os.path.join(find_folder(state_dir), f"{_make_name(source)}.json"))
+    existing = safe_files.read_existing(os.path.join(find_folder(state_dir), f"{_make_name(source)}.json"))
     if existing is None:
         return None
     try:
@@ -109,7 +109,7 @@ def write(state_dir: str, done: Sequence[Done]) -> None:
     """
     if not done:
         return
-    _files.make_private_folder(find_folder(state_dir))
+    safe_files.make_private_folder(find_folder(state_dir))
     files = []
     for outcome in done:
         value = {
@@ -123,8 +123,8 @@ def write(state_dir: str, done: Sequence[Done]) -> None:
             **{"lines": list(outcome.lines)},
         }
         path = os.path.join(find_folder(state_dir), f"{_make_name(outcome.source)}.json")
-        files.append(_files.NewFile(path, canonical.dumps(value)))
-    _files.replace_all(files)
+        files.append(safe_files.NewFile(path, canonical.dumps(value)))
+    safe_files.replace_all(files)
 
 
 def has_lines(state_dir: str, done: Done) -> bool:
@@ -161,7 +161,7 @@ def forget(state_dir: str, sources: Sequence[Source]) -> None:
         known = os.path.join(find_folder(state_dir), f"{_make_name(source)}.json")
         for path in (name_items_file(state_dir, source), name_made_file(state_dir, source), known):
             if os.path.lexists(path):
-                _files.remove(path)
+                safe_files.remove(path)
 
 
 def _make_name(source: Source) -> str:

@@ -15,8 +15,8 @@ import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ def list_files(src: str) -> Iterator[File]:
     """
 
     def fail(error: OSError) -> None:
-        raise _folders.explain_error(error, str(error.filename))
+        raise safe_directories.explain_error(error, str(error.filename))
 
     if os.path.isfile(src):
         yield _describe(src, os.path.dirname(src))

@@ -11,13 +11,13 @@ import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import kept_plaintext, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.folder_contents import File, find_root
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Item, describe_failure
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
 
 @dataclass(frozen=True)
@@ -75,26 +75,26 @@ def write_outputs(job: Job, results: list[Result]) -> list[Result]:
                 raise FileError(f"{result.dest}: it exists with different content; move it away")
         except FileError as error:
             done.append(_fail(result, error))
-    for group, write in ((new, _files.write_new), (replaced, _files.replace_all)):
+    for group, write in ((new, safe_files.write_new), (replaced, safe_files.replace_all)):
         done += _write_group(job, group, write)
     order = {result.file.path: number for number, result in enumerate(results)}
     return [replace(result, content=b"", before=b"") for result in sorted(done, key=lambda one: order[one.file.path])]
 
 
-def _write_group(job: Job, group: list[Result], write: Callable[[list[_files.NewFile]], object]) -> list[Result]:
+def _write_group(job: Job, group: list[Result], write: Callable[[list[safe_files.NewFile]], object]) -> list[Result]:
     if not group or job.check_mode:
         return [replace(result, changed=True) for result in group]
     try:
         for parent in sorted({os.path.dirname(result.dest) for result in group}):
-            _files.make_private_folder(parent)
-        write([_files.NewFile(result.dest, result.content) for result in group])
+            safe_files.make_private_folder(parent)
+        write([safe_files.NewFile(result.dest, result.content) for result in group])
         for result in group:
             _set_time(result)
             origin = kept_plaintext.describe(result.item, result.before)
             job.made.note(result.dest, streamed_output.read_state_at(result.dest) or {}, origin)
             encrypted = os.path.join(job.dest, result.file.path)  # as an earlier run left it, without the key
             if encrypted != result.dest and streamed_output.holds(encrypted, result.before):
-                _files.remove(encrypted)
+                safe_files.remove(encrypted)
     except FileError as error:
         return [_fail(result, error) for result in group]
     return [replace(result, changed=True) for result in group]
@@ -102,7 +102,7 @@ def _write_group(job: Job, group: list[Result], write: Callable[[list[_files.New
 
 def _set_time(result: Result) -> None:
     parent, name = os.path.split(result.dest)
-    with _folders.opened(parent) as folder, contextlib.suppress(OSError):
+    with safe_directories.opened(parent) as folder, contextlib.suppress(OSError):
         os.utime(name, ns=(result.file.mtime, result.file.mtime), dir_fd=folder, follow_symlinks=False)
 
 

@@ -19,7 +19,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     archives,
     encrypted_marks,
@@ -49,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     NotEncrypted,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 _ENCRYPTED_NAMES = (".p7m", ".p7")
 #: Behind the name of a file, for the folder with what it holds.
@@ -129,7 +129,7 @@ def _recover_file(job: Job, names: set[str], file: File) -> Result:
             dest = os.path.join(job.dest, _name_content(file.path, names))
         if kind in (file_kinds.MBOX, *file_kinds.CONTAINERS) or file.size > mail_files.LARGEST:
             return Result(file, Item(file.path, KEPT), dest, kind=kind or file_kinds.OTHER)
-        data = _files.read_file(src, mail_files.LARGEST)
+        data = safe_files.read_file(src, mail_files.LARGEST)
     except KeyopsError as error:
         return Result(file, describe_failure(error, file.path), "")
     item, content = _decrypt(src, data, kind, job.keys)

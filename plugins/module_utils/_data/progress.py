@@ -14,9 +14,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, Tally
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 #: Seconds between two writes.
 EVERY = 5.0
@@ -41,7 +41,7 @@ class Progress:
 
     def __exit__(self, *dummy: object) -> None:
         if self._written and self._path is not None:
-            _files.remove(self._path)
+            safe_files.remove(self._path)
 
     def begin(self, src: str) -> None:
         """The next source is worked on."""
@@ -66,6 +66,6 @@ class Progress:
         if self._path is None or time.monotonic() < self._next:
             return
         self._next = time.monotonic() + EVERY
-        _files.make_private_folder(os.path.dirname(self._path))
-        _files.replace(_files.NewFile(self._path, canonical.dumps({**self._facts, **facts})))
+        safe_files.make_private_folder(os.path.dirname(self._path))
+        safe_files.replace(safe_files.NewFile(self._path, canonical.dumps({**self._facts, **facts})))
         self._written = True

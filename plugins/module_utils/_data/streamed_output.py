@@ -5,7 +5,7 @@
 """Outputs that are written as they come, and appear whole: the streamed kind of ``_files``.
 
 - The file has a hidden name, mode 0600 and a lock while it is written; after ``kill -9`` the next writer in that folder
-  removes it (``_folders.sweep``).
+  removes it (``safe_directories.sweep``).
 - It gets its name when all of it is on disk. What has this name already is replaced only when the caller says so.
 - Nothing follows a symbolic link in the last component, nor another user's on the way.
 """
@@ -18,9 +18,9 @@ import os
 import stat
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 _CHUNK = 1 << 20
 _READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
@@ -34,7 +34,7 @@ def opened(path: str) -> Iterator[int]:
         FileMissing, FileError: there is none, or it is something else.
     """
     parent, name = os.path.split(path)
-    with _folders.opened(parent) as folder:
+    with safe_directories.opened(parent) as folder:
         try:
             file = os.open(name, _READ, dir_fd=folder)
         except FileNotFoundError as error:
@@ -78,7 +78,7 @@ def _describe_state(status: os.stat_result) -> dict:
 def require_same(path: str, content: bytes) -> None:
     """Raise FileError unless the file at the place holds exactly this."""
     state = read_state_at(path)
-    if state is None or state["size"] != len(content) or _files.read_file(path, len(content)) != content:
+    if state is None or state["size"] != len(content) or safe_files.read_file(path, len(content)) != content:
         raise FileError(f"{path}: it exists with different content; choose another path, or move it away")
 
 
@@ -230,11 +230,11 @@ class Output(Nowhere):
 def written(path: str) -> Iterator[Output]:
     """A file to write, below its hidden name until ``Output.name``; missing folders are made with mode 0700."""
     parent = os.path.dirname(path)
-    _files.make_private_folder(parent)
-    with _folders.opened(parent, to_write=True) as folder:
-        _folders.sweep(folder)
+    safe_files.make_private_folder(parent)
+    with safe_directories.opened(parent, to_write=True) as folder:
+        safe_directories.sweep(folder)
         try:
-            hidden, descriptor = _folders.create_hidden(folder)
+            hidden, descriptor = safe_directories.create_hidden(folder)
         except OSError as error:
             raise explain_error(error, path) from error
         try:

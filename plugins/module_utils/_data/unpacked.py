@@ -18,8 +18,8 @@ import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 #: With less free space the disk may have been full.
@@ -48,14 +48,14 @@ def hidden_folder(beside: str | None) -> Iterator[str]:
         with tempfile.TemporaryDirectory() as folder:
             yield folder
         return
-    _files.make_private_folder(beside)
+    safe_files.make_private_folder(beside)
     _sweep(beside)
-    folder = os.path.join(beside, _folders.make_hidden_name())
+    folder = os.path.join(beside, safe_directories.make_hidden_name())
     try:
         os.mkdir(folder, 0o700)
         lock = os.open(folder, _FOLDER)
     except OSError as error:
-        raise _folders.explain_error(error, folder) from error
+        raise safe_directories.explain_error(error, folder) from error
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield folder
@@ -73,7 +73,7 @@ def require_space(folder: str) -> None:
 
 def _sweep(beside: str) -> None:
     """Remove what killed runs left: a living one holds a lock on its folder."""
-    for name in filter(_folders.is_leftover, os.listdir(beside)):
+    for name in filter(safe_directories.is_leftover, os.listdir(beside)):
         path = os.path.join(beside, name)
         if not stat.S_ISDIR(os.lstat(path).st_mode):
             continue

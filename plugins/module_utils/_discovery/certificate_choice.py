@@ -15,11 +15,11 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Place, PlacedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
@@ -87,7 +87,7 @@ def _read(path: str, key: Place, problems: list[str], is_copy: bool = False) -> 
     A copy is replaced as a whole, so it may hold nothing else.
     """
     try:
-        file = _files.read_existing(path)
+        file = safe_files.read_existing(path)
         if file is None or file.uid not in (0, key.uid) or not can_be_named(path) or not is_plain(file.content):
             return ()
         if path != key.path and pem.names_private_key(file.content):

@@ -14,7 +14,6 @@ import datetime
 import os
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyopsError,
@@ -22,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnknownVersion,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
@@ -60,8 +60,8 @@ def save(state_dir: str, opened: OpenRequest) -> None:
     if opened.post_quantum_key:
         value.update(format=_SECOND_VERSION, post_quantum_key=canonical.encode(opened.post_quantum_key))
     folder = _find_folder(state_dir)
-    _folders.make_folder(folder, 0o700)
-    _files.replace(_files.NewFile(os.path.join(folder, opened.request_id + ".json"), canonical.dumps(value)))
+    safe_directories.make_folder(folder, 0o700)
+    safe_files.replace(safe_files.NewFile(os.path.join(folder, opened.request_id + ".json"), canonical.dumps(value)))
 
 
 def load(state_dir: str, request_id: str) -> OpenRequest:
@@ -86,7 +86,7 @@ def find(state_dir: str, request_id: str) -> OpenRequest | None:
         StateError: its file is damaged.
     """
     path = os.path.join(_find_folder(state_dir), request_id + ".json")
-    existing = _files.read_existing(path, _LIMIT)
+    existing = safe_files.read_existing(path, _LIMIT)
     if existing is None:
         return None
     try:
@@ -133,7 +133,7 @@ def load_all(state_dir: str) -> tuple[list[OpenRequest], list[str]]:
 
 def remove(state_dir: str, request_id: str) -> None:
     """Remove the request's file, and with it the one-time key."""
-    _files.remove(os.path.join(_find_folder(state_dir), request_id + ".json"))
+    safe_files.remove(os.path.join(_find_folder(state_dir), request_id + ".json"))
 
 
 def remove_expired(state_dir: str, now: datetime.datetime) -> list[str]:

@@ -21,7 +21,6 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     MissingLibrary,
@@ -30,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenLibraryError,
     TokenMissing,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls
 
 # Most hosts have no tokens, so this library is asked for only where one is used.
@@ -108,7 +108,7 @@ def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextMa
     """
     if state_dir is None:
         return nullcontext()
-    return _locks.hold(state_dir, map(os.path.realpath, libraries), _PATIENCE, _explain_blocked)
+    return file_locks.hold(state_dir, map(os.path.realpath, libraries), _PATIENCE, _explain_blocked)
 
 
 def _explain_blocked(library: str, holder: str) -> FileError:

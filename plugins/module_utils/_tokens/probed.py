@@ -15,9 +15,9 @@ import os
 from dataclasses import asdict
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import Finding
@@ -46,9 +46,9 @@ def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str,
     results = probe.probe(session)
     if keep:
         for private in (state_dir, folder):
-            _files.make_private_folder(private)
+            safe_files.make_private_folder(private)
         content = {"format": _FORMAT, "asked": asked, "findings": [asdict(result) for result in results]}
-        _files.replace(_files.NewFile(path, canonical.dumps(content)))
+        safe_files.replace(safe_files.NewFile(path, canonical.dumps(content)))
     return results
 
 
@@ -60,7 +60,7 @@ def _describe_question(library: str, facts: TokenFacts) -> dict:
 
 
 def _read(path: str, asked: dict) -> list[Finding] | None:
-    existing = _files.read_existing(path)
+    existing = safe_files.read_existing(path)
     if existing is None:
         return None
     try:

@@ -16,8 +16,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError, WrongPin
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts, facts_of, token_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
@@ -93,7 +93,7 @@ def read_pin_file(path: str) -> str:
         OptionError: others can read the file, or there is no PIN in it.
         FileError: it cannot be read.
     """
-    content = _files.read_file(path, follow_links=True)
+    content = safe_files.read_file(path, follow_links=True)
     if os.stat(path).st_mode & (stat.S_IRWXO | stat.S_IWGRP):
         raise OptionError(f"pin-source: others can read or write {path}; give it the mode 0600 or 0640")
     try:

@@ -17,8 +17,9 @@ import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
@@ -77,7 +78,7 @@ def read_named(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
     """
     certificates: list[CertificateFacts] = []
     for path in paths:
-        certificates += certificate_reading.parse(_files.read_file(path, reading.MAX_SIZE, follow_links=True), path)
+        certificates += certificate_reading.parse(safe_files.read_file(path, reading.MAX_SIZE, follow_links=True), path)
     return tuple(certificates)
 
 

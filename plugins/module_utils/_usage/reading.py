@@ -6,7 +6,7 @@
 
 Other users own many of these files. So nothing is opened that is not a regular file by the look before (opening a
 device can act on it; opening a FIFO can hang), the look is repeated on the descriptor, and no content goes anywhere
-but into a parser for public keys. Files that the user names are read by _files.read_file instead, where every problem
+but into a parser for public keys. Files that the user names are read by safe_files.read_file instead, where every problem
 is an error.
 """
 

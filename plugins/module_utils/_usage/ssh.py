@@ -26,8 +26,8 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
@@ -99,7 +99,7 @@ def collect(where: SshPlaces, folders: Iterable[str] = ()) -> SshKeys:
     """
     places: dict[str, list[str]] = {}
     problems: list[str] = []
-    extra = [(path, _files.read_file(path, MAX_SIZE, follow_links=True)) for path in where.extra]
+    extra = [(path, safe_files.read_file(path, MAX_SIZE, follow_links=True)) for path in where.extra]
     beside = [
         os.path.join(folder, name)
         for folder in dict.fromkeys(os.path.realpath(folder) for folder in folders)

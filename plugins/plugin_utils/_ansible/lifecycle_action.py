@@ -329,7 +329,7 @@ def _log_signing_key(vaults: Mapping[str, dict | None]) -> Any:
         path = (options or {}).get("log_signing_key")
         if options and path:
             # Not at the top: few vaults name a key, and every play would load what reads one.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 
             return read_private_key(path, options.get("log_signing_key_passphrase"), f"{name}.log_signing_key")
     return None

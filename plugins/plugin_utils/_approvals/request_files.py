@@ -15,10 +15,10 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -55,11 +55,11 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: s
         vault.objects.update(alarm_notes)
         shown = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
         path = os.path.join(folder, f"{request_id[:8]}-{shown}{carried.REQUEST}")
-        files.append(_files.NewFile(path, carried.dump(vault.objects)))
+        files.append(safe_files.NewFile(path, carried.dump(vault.objects)))
     if len({file.path for file in files}) < len(files):
         files = [replace(file, path=_number(file.path, number)) for number, file in enumerate(files, start=1)]
-    _files.make_private_folder(folder)
-    _files.replace_all(files)
+    safe_files.make_private_folder(folder)
+    safe_files.replace_all(files)
     former = [file.path for file, name in zip(files, names) if name not in present]
     return {"agent_files": [file.path for file in files], "former_agent_files": former}
 

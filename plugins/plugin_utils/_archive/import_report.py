@@ -19,10 +19,10 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from typing import IO
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
@@ -62,7 +62,7 @@ def _check_destination(path: str) -> None:
                 raise OptionError(f"report: {path} exists and is not the report of an import; name another file")
         if not os.path.isdir(os.path.dirname(path)):
             raise OptionError(f"report: the directory of {path} does not exist on the controller; create it")
-        _files.check_target(path)
+        safe_files.check_target(path)
     except OSError as error:
         raise OptionError(f"report: {path}: {error.strerror}; name a file that can be written") from error
     except FileError as error:
@@ -102,7 +102,7 @@ class Report:
         path = None if self._check_mode else self._path
         if path:
             self._spool.seek(0)
-            _files.replace(NewFile(path, b"\xef\xbb\xbf" + _encode(_COLUMNS), more=self._spool))
+            safe_files.replace(NewFile(path, b"\xef\xbb\xbf" + _encode(_COLUMNS), more=self._spool))
         counts = {state.replace("-", "_"): count for state, count in self._counts.items()}
         return {
             "changed": bool(self._new),

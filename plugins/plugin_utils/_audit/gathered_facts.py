@@ -13,7 +13,7 @@ Everything that a host sends comes in here, so it is made harmless here:
 1. Every text is escaped (``names.show``): terminals, logs and pages show it as it is, with no control characters,
    line breaks or changes of the writing direction.
 2. What a row holds is bounded, and so are the algorithms of a host. The number of its rows is bounded where they come
-   to the controller (_keys/private_key_info.py).
+   to the controller (plugin_utils/_tasks/private_key_info.py).
 """
 
 from __future__ import annotations

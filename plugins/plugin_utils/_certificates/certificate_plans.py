@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     Refusal,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.key_certificate import HANDED_OVER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.key_certificate import HANDED_OVER
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import Reply

@@ -16,9 +16,9 @@ import os
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ACME, REQUESTED_BY_SIGNER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
@@ -109,7 +109,9 @@ def identify(issuer: Mapping) -> str:
         return f"authority {settings['host']}:{settings['certificate']}"
     try:
         path = os.path.expanduser(str(settings["certificate"]))
-        return f"authority {certificate_reading.parse(_files.read_file(path, follow_links=True), path)[0].key_id[:16]}"
+        return (
+            f"authority {certificate_reading.parse(safe_files.read_file(path, follow_links=True), path)[0].key_id[:16]}"
+        )
     except KeyopsError:  # signed_certificates reports it when there is something to sign
         return ""
 

@@ -80,7 +80,7 @@ def _validate(spec: dict, given: dict, around: Surroundings) -> dict:
 
 def _sign_with_file(settings: Mapping, orders: Sequence[Mapping], around: Surroundings) -> dict:
     # Not at the top, like the other issuers: a run with nothing to sign loads none.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import signed_certificates
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
     given = {**settings, "requests": [order["request"] for order in orders], "on_refusal": "skip"}
     params = _validate(_options.SIGNING_CA, given, around)

@@ -14,9 +14,9 @@ from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, Refusal, note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate.rotation_files import aside, next_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import aside, next_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form

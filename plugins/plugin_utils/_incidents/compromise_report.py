@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
@@ -27,8 +27,8 @@ _RECOVERABLE = (
 
 def check_destination(path: str) -> None:
     """Raise an error unless the path is free or has an earlier report: a mistyped path must not cost a key."""
-    _files.check_target(path)
-    existing = _files.read_existing(path, _LARGEST_REPORT)
+    safe_files.check_target(path)
+    existing = safe_files.read_existing(path, _LARGEST_REPORT)
     if existing is not None and existing.content and not existing.content.startswith(_BEGINNING):
         raise OptionError(f"dest: {path} exists and is not the report of a compromise; choose another path")
 

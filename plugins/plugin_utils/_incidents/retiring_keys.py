@@ -13,10 +13,10 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.rotate import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, Search

@@ -22,8 +22,8 @@ import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
 
 LETTER, REPLY = "LETTER", "REPLY"
@@ -70,7 +70,7 @@ def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
         text.write(f"{greeting}\n\n-----BEGIN KEYOPS {kind}-----\n".encode())
         text.writelines(base64.b64encode(block[at : at + 48]).rstrip(b"=") + b"\n" for at in range(0, len(block), 48))
         text.write(f"-----END KEYOPS {kind}-----\n".encode())
-        _files.replace(_files.NewFile(name, text.getvalue()))
+        safe_files.replace(safe_files.NewFile(name, text.getvalue()))
     return names
 
 
@@ -89,7 +89,7 @@ def read_parts(kind: str, path: str) -> list[Part]:
         FileError: it cannot be read, or is too large.
         FormatError: there is none, or one is damaged.
     """
-    content = _files.read_file(path, FILE_LIMIT, follow_links=True)
+    content = safe_files.read_file(path, FILE_LIMIT, follow_links=True)
     try:
         return _find_parts(kind, content)
     except FormatError:

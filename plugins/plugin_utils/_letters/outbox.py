@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
     FAILED,
@@ -64,7 +64,7 @@ class Outbox:
         if not self.check_mode:
             for name in files.keys() - {letter_id[:12] for letter_id in rows}:
                 for path in files[name]:
-                    _files.remove(path)
+                    safe_files.remove(path)
         return list(rows.values()), changed
 
     def _write_letter(

@@ -4,7 +4,8 @@
 
 """A vault that went on elsewhere takes no new keys; what it has can still be read.
 
-Its last event says where it went (_copies/vault_migration.py). The vault there has the same last event, so the place
+Its last event says where it went (plugin_utils/_tasks/vault_migration.py). The vault there has the same last event, so
+the place
 decides. Approving and recovering leave events, in an old vault too: each of them begins with the number of the event
 that says where the vault went. So the last event alone tells, whoever writes at the same time.
 """

@@ -19,11 +19,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
 
@@ -180,7 +180,7 @@ def make_folder(path: str) -> None:
     Raises:
         FileError: it cannot be made, or belongs to another user.
     """
-    _files.make_private_folder(path)
+    safe_files.make_private_folder(path)
     try:
         if os.stat(path).st_mode & 0o777 != 0o700:
             os.chmod(path, 0o700)
@@ -203,12 +203,12 @@ def write_files(files: Sequence[NewFile]) -> None:
     Raises:
         FileError: a folder is not writable, or the disk is full.
     """
-    _files.replace_all(files)
+    safe_files.replace_all(files)
 
 
 def _differs(file: NewFile) -> bool:
     if os.path.islink(file.path) or not os.path.isfile(file.path):
-        return _files.read_existing(file.path) is None  # raises unless the file is missing
+        return safe_files.read_existing(file.path) is None  # raises unless the file is missing
     try:
         with open(file.path, "rb") as existing:
             return (
@@ -225,7 +225,7 @@ def _make_row(head: Head) -> dict:
 
 
 def _read(path: str, form: Callable[[Any], _Read], remedy: str, limit: int = _SMALL_LIMIT) -> _Read | None:
-    existing = _files.read_existing(path, limit)
+    existing = safe_files.read_existing(path, limit)
     if existing is None:
         return None
     try:

@@ -13,9 +13,9 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import Destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -71,5 +71,5 @@ def _list_remaining(vault: Vault, key_ids: list[str]) -> list[dict]:
 
 
 def _read_existing(path: str) -> Iterator[Destruction]:
-    existing = _files.read_existing(path, 100 * 1024 * 1024)
+    existing = safe_files.read_existing(path, 100 * 1024 * 1024)
     return Destruction.list_unverified([existing.content] if existing else [])

@@ -4,7 +4,8 @@
 
 """Decides whether the vault lets a host give up a key that may have encrypted data.
 
-This is the controller side of module_utils/_flow/key_removal.py. It confirms an archive only if all of this is true:
+This is the controller side of module_utils/_key_access/key_removal.py. It confirms an archive only if all of this is
+true:
 
 1. The vault is not known to be rolled back or migrated.
 2. The vault has the archive that the host's receipt names, complete and not frozen (confirmed_archives.py).
@@ -27,8 +28,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultMoved,
     VaultRolledBack,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives

@@ -14,9 +14,9 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, VaultReadOnly
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
 
@@ -42,7 +42,7 @@ def load(path: str) -> dict[str, bytes]:
         FileError: it cannot be read.
         FormatError: it is none of these files, or was damaged on its way.
     """
-    content = _files.read_file(path, _LIMIT)
+    content = safe_files.read_file(path, _LIMIT)
     try:
         # A program on the way may have wrapped or quoted it, or written it in another encoding.
         text = (
@@ -71,7 +71,7 @@ def open_request(path: object, writable: bool) -> CarriedVault:
             raise VaultReadOnly("nothing is written in check mode")
         if new := {name: content for name, content in new.items() if name.startswith("approvals/")}:
             approvals.update(new)
-            _files.replace(_files.NewFile(answer, dump(approvals)))
+            safe_files.replace(safe_files.NewFile(answer, dump(approvals)))
 
     return CarriedVault({**objects, **approvals}, save)
 

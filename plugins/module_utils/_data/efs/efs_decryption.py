@@ -18,7 +18,6 @@ import contextlib
 import dataclasses
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_cipher
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile
@@ -26,8 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_met
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_record import Attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_volume import Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import Draft, NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft, NewFile
 
 _CHUNK = 1 << 20
 
@@ -68,7 +68,7 @@ class Writer:
             os.utime(draft.descriptor, ns=(file.modified, file.modified))
             return self._finish(draft, existing, ours, file)
         except OSError as error:
-            raise _folders.explain_error(error, path) from error
+            raise safe_directories.explain_error(error, path) from error
         finally:
             draft.close()
 
@@ -99,9 +99,9 @@ class Writer:
         if self._folder is None or self._folder[0] != parent:
             self._folder_cleanup.close()
             self._folder = None
-            _files.make_private_folder(parent)
-            descriptor = self._folder_cleanup.enter_context(_folders.opened(parent, to_write=True))
-            _folders.sweep(descriptor)
+            safe_files.make_private_folder(parent)
+            descriptor = self._folder_cleanup.enter_context(safe_directories.opened(parent, to_write=True))
+            safe_directories.sweep(descriptor)
             self._folder = (parent, descriptor)
         return self._folder[1]
 

@@ -16,10 +16,10 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
 _FORMAT = "keyops-efs-made/1"
 _FIELDS = {"path": str, "output": dict, "image": dict}
@@ -101,18 +101,18 @@ class Made:
             if os.write(self._descriptor, line) != len(line):
                 raise FileError("the disk is full; free some space and run again")
         except OSError as error:
-            raise _folders.explain_error(error, "the state of the outputs") from error
+            raise safe_directories.explain_error(error, "the state of the outputs") from error
 
 
 def _to_append(path: str) -> int:
     parent, name = os.path.split(path)
-    _files.make_private_folder(parent)
-    with _folders.opened(parent, to_write=True) as folder:
+    safe_files.make_private_folder(parent)
+    with safe_directories.opened(parent, to_write=True) as folder:
         flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
         try:
             return os.open(name, flags, 0o600, dir_fd=folder)
         except OSError as error:
-            raise _folders.explain_error(error, path) from error
+            raise safe_directories.explain_error(error, path) from error
 
 
 def _read(path: str) -> Iterator[tuple[str, tuple[dict, dict]]]:

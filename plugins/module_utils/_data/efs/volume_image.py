@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 import stat
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 
 def is_image(path: str) -> bool:
@@ -55,8 +55,8 @@ def open_image(path: str) -> int:
     # more often than not (/dev/disk/by-id), and whoever can make one there is root.
     path = os.path.realpath(path)
     try:
-        with _folders.opened(os.path.dirname(path)) as folder:
+        with safe_directories.opened(os.path.dirname(path)) as folder:
             flags = os.O_RDONLY | os.O_CLOEXEC | os.O_NOCTTY | os.O_NONBLOCK | os.O_NOFOLLOW
             return os.open(os.path.basename(path), flags, dir_fd=folder)
     except OSError as error:
-        raise _folders.explain_error(error, path) from error
+        raise safe_directories.explain_error(error, path) from error

@@ -17,7 +17,6 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _memory_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     archive_marks,
     compression,
@@ -25,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     optional_programs,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
 TNEF, OUTLOOK, OUTLOOK_FOLDER, RIGHTS_MANAGED, DOVECOT, OPENPGP = "tnef", "msg", "pst", "rpmsg", "dbox", "pgp"
 ARCHIVE = "zip"
@@ -104,7 +104,7 @@ def _is_plain(kind: str, content: bytes) -> bool:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 
-    with _memory_file.opened(content) as file:
+    with memory_file.opened(content) as file:
         if kind == OUTLOOK_FOLDER:
             return data_file.count_encrypted(file.fileno(), len(content)) == 0
         try:
@@ -121,7 +121,7 @@ def _convert_outlook(content: bytes) -> bytes:
             "it is an Outlook message (.msg) with encrypted content, which requires the program msgconvert: install "
             "it (Debian's packages libemail-outlook-message-perl and libemail-address-perl) and run again"
         )
-    with _memory_file.opened(content) as file:
+    with memory_file.opened(content) as file:
         command = [program, "--outfile", "-", f"/proc/self/fd/{file.fileno()}"]
         options: dict[str, Any] = {"pass_fds": [file.fileno()], "capture_output": True, "timeout": _PATIENCE}
         try:

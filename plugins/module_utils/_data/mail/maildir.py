@@ -18,7 +18,6 @@ import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     encrypted_marks,
     kept_plaintext,
@@ -39,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.maildi
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.maildir_outputs import EarlierMails
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
 #: As in ``mbox``.
 LARGEST = 96 << 20
@@ -91,18 +91,18 @@ def recover(
 def _make_folders(dest: str, folders: Sequence[str]) -> None:
     for folder in folders:
         for part in (*MAILS, "tmp"):
-            _files.make_private_folder(os.path.join(dest, folder, part))
+            safe_files.make_private_folder(os.path.join(dest, folder, part))
 
 
 def _copy_lists(src: str, dest: str, folder: str, check_mode: bool) -> bool:
     changed = False
     for name in LISTS:
-        existing = _files.read_existing(os.path.join(src, folder, name))
+        existing = safe_files.read_existing(os.path.join(src, folder, name))
         path = os.path.join(dest, folder, name)
         if existing is not None and not os.path.lexists(path):
             changed = True
             if not check_mode:
-                _files.write_new([_files.NewFile(path, existing.content)])
+                safe_files.write_new([safe_files.NewFile(path, existing.content)])
     return changed
 
 
@@ -125,7 +125,7 @@ def _recover_batch(job: _Job, batch: list[Mail]) -> list[tuple[Item, bool, int]]
             if mail.size > LARGEST:
                 done.append(_copy_large(job, mail))
                 continue
-            data = _files.read_file(os.path.join(job.src, mail.path), LARGEST)
+            data = safe_files.read_file(os.path.join(job.src, mail.path), LARGEST)
         except KeyopsError as error:
             done.append((Item(mail.path, FAILED, type(error).__name__, str(error)), False, mail.size))
             continue
@@ -142,8 +142,8 @@ def _recover_batch(job: _Job, batch: list[Mail]) -> list[tuple[Item, bool, int]]
 def _write(job: _Job, fresh: list[_Result]) -> list[tuple[Item, bool, int]]:
     if not job.check_mode:
         try:
-            _files.write_new(
-                [_files.NewFile(os.path.join(job.dest, result.mail.path), result.content) for result in fresh]
+            safe_files.write_new(
+                [safe_files.NewFile(os.path.join(job.dest, result.mail.path), result.content) for result in fresh]
             )
         except FileError as error:
             return [(_make_failed(result.item, error), False, result.mail.size) for result in fresh]
@@ -162,7 +162,7 @@ def _compare_existing(job: _Job, result: _Result, places: Sequence[str]) -> tupl
     try:
         if kept is not None:
             if not job.check_mode:
-                _files.replace(_files.NewFile(os.path.join(job.dest, kept), result.content))
+                safe_files.replace(safe_files.NewFile(os.path.join(job.dest, kept), result.content))
                 _set_time(job, result.mail, kept)
             return result.item, True
         if places and not job.earlier.may_be_another(result.mail.base, result.mail.path, places):
@@ -179,7 +179,7 @@ def _make_failed(item: Item, error: KeyopsError) -> Item:
 
 def _set_time(job: _Job, mail: Mail, place: str) -> None:
     parent, name = os.path.split(os.path.join(job.dest, place))
-    with _folders.opened(parent) as folder, contextlib.suppress(OSError):
+    with safe_directories.opened(parent) as folder, contextlib.suppress(OSError):
         os.utime(name, ns=(mail.mtime, mail.mtime), dir_fd=folder, follow_symlinks=False)
 
 

@@ -17,9 +17,9 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 #: Folders with mails, and the lists of folders and keywords.
 MAILS = ("cur", "new")
@@ -118,11 +118,11 @@ def mails_of(path: str, folders: Iterable[str]) -> Iterator[Mail]:
 
 @contextlib.contextmanager
 def _listed(path: str) -> Iterator[Iterator[os.DirEntry]]:
-    with _folders.opened(path) as folder:
+    with safe_directories.opened(path) as folder:
         try:
             descriptor = os.open(".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=folder)
         except OSError as error:
-            raise _folders.explain_error(error, path) from error
+            raise safe_directories.explain_error(error, path) from error
         try:
             with os.scandir(descriptor) as entries:
                 yield entries

@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encrypted_marks, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
@@ -24,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 #: Mail servers take no larger mails; several copies of one item are in memory at once.
 LARGEST = 128 << 20
@@ -50,7 +50,7 @@ def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | No
     before: dict = {}
     try:
         before = streamed_output.read_state_at(source.src) or {}
-        data = _files.read_file(source.src, LARGEST)
+        data = safe_files.read_file(source.src, LARGEST)
     except KeyopsError as error:
         return Single(source, describe_failure(error), before)
     if source.dest.lower().endswith(".eml"):

@@ -17,11 +17,11 @@ import stat
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _folders
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 _CHUNK = 1024 * 1024
 _READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
@@ -102,7 +102,7 @@ def digest_of(path: str) -> str:
 
 def _hash_input(path: str, states: list[dict]) -> str:
     """Of what was opened, and not of what has its name a moment later."""
-    with _folders.opened(os.path.dirname(path)) as parent:
+    with safe_directories.opened(os.path.dirname(path)) as parent:
         try:
             descriptor = os.open(os.path.basename(path), _READ, dir_fd=parent)
         except OSError as error:

@@ -24,7 +24,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_files import (
     Input,
     digest_of,
@@ -36,10 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.seal
     SOURCES,
     SUMMARY,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._drafts import NewFile, drafts_of, sync
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import is_leftover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, drafts_of, sync
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_leftover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import (
     ChecksumList,
@@ -125,7 +125,7 @@ def seal(folder: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> 
     }
     summary = RecoveredData(**members, created=times.write_time(times.now()), outputs=outputs_list, inputs=inputs_list)
     envelope = summary.sign(signing_key)
-    _files.replace(NewFile(os.path.join(folder, SUMMARY), envelope, 0o400))
+    safe_files.replace(NewFile(os.path.join(folder, SUMMARY), envelope, 0o400))
     return canonical.hash_bytes(envelope)
 
 
@@ -146,7 +146,7 @@ def verify(folder: str, certificate: bytes | None) -> Verified:
         FormatError: it is none of this version.
         SignatureInvalid: it was not signed with this certificate's key.
     """
-    envelope = _files.read_file(os.path.join(folder, SUMMARY), _SUMMARY_LIMIT)
+    envelope = safe_files.read_file(os.path.join(folder, SUMMARY), _SUMMARY_LIMIT)
     named = RecoveredData.read_unverified(envelope).requester_certificate
     signer = certificate or named
     if key_id_of_certificate(signer) != key_id_of_certificate(named):  # of the same key, it may have been renewed since
@@ -193,7 +193,7 @@ def _problem_of(path: str, status: os.stat_result, wanted: str | None) -> str:
 def _make_read_only(folder: str) -> None:
     # The folder is this user's own with mode 0700 (check_free), so nobody exchanges a file between look and change.
     for parent, folders, dummy in os.walk(folder):
-        _files.sweep_leftovers(parent)
+        safe_files.sweep_leftovers(parent)
         for name in folders:
             if not os.path.islink(os.path.join(parent, name)):
                 os.chmod(os.path.join(parent, name), 0o700)

@@ -14,14 +14,14 @@ import os
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Made, Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_files import walk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_names import OUTPUTS, SOURCES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._folders import is_leftover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_leftover
 
 
 def require_made(folder: str, made: Iterable[Made], reports: Iterable[str]) -> None:
@@ -92,5 +92,5 @@ class _Mails:
             return self._left[base] >= 0
         if name not in maildir_contents.LISTS:
             return False
-        existing = _files.read_existing(original)
-        return existing is not None and existing.content == _files.read_file(path)
+        existing = safe_files.read_existing(original)
+        return existing is not None and existing.content == safe_files.read_file(path)

@@ -24,8 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow import key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
     LIBRARY_MISSING,

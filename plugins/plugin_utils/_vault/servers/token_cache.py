@@ -20,7 +20,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _memory_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
 #: Seconds before its end at which a token is used no more.
 _MARGIN = 30.0
@@ -33,7 +34,7 @@ _holders: list[int] = []
 
 def _reserve() -> int | None:
     try:
-        return _memory_file.create("keyops-tokens")
+        return memory_file.create("keyops-tokens")
     except OSError:
         return None
 

@@ -12,14 +12,15 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files, _predictions
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates
 
 MISSING: dict[str, Callable[[str], object]] = {
-    "folder": lambda folder: _files.check_target(f"{folder}/a/b/c.key"),
-    "user": lambda folder: _files.check_target(f"{folder}/c.key", "nobody-yet"),
-    "group": lambda folder: _files.check_target(f"{folder}/c.key", None, "nobody-yet"),
+    "folder": lambda folder: safe_files.check_target(f"{folder}/a/b/c.key"),
+    "user": lambda folder: safe_files.check_target(f"{folder}/c.key", "nobody-yet"),
+    "group": lambda folder: safe_files.check_target(f"{folder}/c.key", None, "nobody-yet"),
     "folder to search": lambda folder: folder_certificates.search([f"{folder}/a"]),
 }
 
@@ -42,7 +43,7 @@ def test_what_is_in_the_way_stays_an_error(tmp_path: Path, monkeypatch: pytest.M
     _predictions.begin()
     (tmp_path / "file").write_text("")
     with pytest.raises(KeyopsError):
-        _files.check_target(f"{tmp_path}/file/c.key")
+        safe_files.check_target(f"{tmp_path}/file/c.key")
     with pytest.raises(KeyopsError):
         folder_certificates.search([f"{tmp_path}/file"])
 
@@ -52,5 +53,5 @@ def test_the_owner_of_a_file_that_is_there_changes(tmp_path: Path, monkeypatch: 
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     _predictions.begin()
     (tmp_path / "a.key").write_text("")
-    existing = _files.read_existing(f"{tmp_path}/a.key")
-    assert existing and _files.needs_attributes(existing, None, "nobody-yet", None)
+    existing = safe_files.read_existing(f"{tmp_path}/a.key")
+    assert existing and safe_files.needs_attributes(existing, None, "nobody-yet", None)

@@ -25,8 +25,8 @@ from encrypted_mail import Person
 from mail_forms import Post, Sent
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import whole_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
 
 @pytest.fixture(scope="module")

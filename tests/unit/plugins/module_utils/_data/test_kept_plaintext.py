@@ -14,8 +14,8 @@ import mail_forms
 import pytest
 from encrypted_mail import Person
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
 
 @pytest.fixture(name="people", scope="module")

@@ -22,8 +22,8 @@ from encrypted_mail import Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives, encrypted_marks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
 _DOCUMENT = {"[Content_Types].xml": b"<Types/>", "word/document.xml": b"text"}
 

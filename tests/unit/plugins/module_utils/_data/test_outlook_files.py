@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import unpa
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
 _PLAIN = Mail("lunch", "at noon", (("menu.txt", "text/plain", b"soup"),))
 

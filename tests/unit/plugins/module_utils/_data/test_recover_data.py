@@ -25,7 +25,7 @@ import encrypted_mail
 import pytest
 from encrypted_mail import ENTITY, Person
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _files
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as done
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import item_outcomes, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_files, efs_volume, ntfs_volume
@@ -36,12 +36,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
     single_messages,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_folder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import (
-    data_recovery,
-    data_report,
-    single_outputs,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_report, single_outputs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
 
 class Scene:
@@ -525,10 +523,10 @@ def test_a_file_that_appears_meanwhile_stays(scene: Scene, tmp_path: Path, monke
         make(path)
         dest.write_bytes(b"another's")
 
-    make = _files.make_private_folder
+    make = safe_files.make_private_folder
     with monkeypatch.context() as patch:
         patch.setattr(
-            single_outputs._files,
+            single_outputs.safe_files,
             "make_private_folder",
             lambda path: appears(path) if path == str(dest.parent) else make(path),
         )

@@ -12,7 +12,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.inventory_check import Host, run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host, run
 
 KEY = {"key": "/etc/keyops/mail.key", "usage": "key_transport"}
 ARCHIVE = {"keyops_vault": {"path": "/vault.db"}, "keyops_recovery_groups": [{"name": "office"}]}

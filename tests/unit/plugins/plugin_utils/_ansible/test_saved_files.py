@@ -17,14 +17,14 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from saved_text import FORMS
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     agent_certificates,
     requester_certificate,
     signed_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.export import key_export as export
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.inspect import private_key_info as inspect
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export as export
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info as inspect
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_certificates as agent_certificates_module
 from ansible_collections.keyops.lifecycle.plugins.modules import key_export as key_export_module
 from ansible_collections.keyops.lifecycle.plugins.modules import private_key_info as private_key_info_module

@@ -14,8 +14,8 @@ import company
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ApprovalMismatch, QuorumNotReached
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval

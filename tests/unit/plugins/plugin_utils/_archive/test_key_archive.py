@@ -18,8 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryGroupError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_archive, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 

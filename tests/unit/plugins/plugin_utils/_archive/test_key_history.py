@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recovery import key_recovery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 OWNER = "alice@example.com"

@@ -23,10 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
     pkcs12_mac,
     pkcs12_write,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.archive import key_import as flow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, file, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_import, places, records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_import as flow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

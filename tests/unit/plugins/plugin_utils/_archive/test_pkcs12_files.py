@@ -27,7 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file, pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_archive, places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 FILES = 10

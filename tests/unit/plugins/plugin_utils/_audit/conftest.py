@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fleet_audit
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_audit
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 DEFAULTS = {

@@ -13,7 +13,7 @@ import existing_keys
 import pytest
 from existing_keys import RSA, TLS
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fleet_audit
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_audit
 
 FORBIDDING = {"all_usages": {"certificate_tls_key_exchange": "never"}}
 

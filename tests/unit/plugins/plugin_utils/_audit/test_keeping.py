@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files, fleet_report
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_report
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 
@@ -49,7 +50,7 @@ def keep(audit: Callable[..., dict], folder: Path, monkeypatch: pytest.MonkeyPat
     def run(**options: object) -> dict:
         now[0] += made.datetime.timedelta(minutes=1)
         monkeypatch.setattr(
-            "ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_audit.times.now",
+            "ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_audit.times.now",
             lambda: now[0],
         )
         return audit({"web1": made.Host()}, outcome_dir=str(folder), **options)

@@ -19,6 +19,7 @@ import story
 from authorities import Made, authority, signed_by_openssl
 from outside import look_at_vault
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.requests_by_tokens import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FileError,
@@ -26,7 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     PolicyRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify.requests_by_tokens import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles

@@ -26,8 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import vault_copy, vault_migration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import vault_copy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault

@@ -10,7 +10,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import private_key_info
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import private_key_info
 
 _ASKED = {"search": {"max_results": 10}, "keys": [{"key": "/k"}], "tokens": []}
 

@@ -13,8 +13,8 @@ import pytest
 from post import code_of
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RecoveryGroupError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     Enrolment,

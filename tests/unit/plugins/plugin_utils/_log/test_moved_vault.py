@@ -14,8 +14,8 @@ import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultMoved
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, moved_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, place_of
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault

@@ -20,10 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     QuorumNotReached,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed import share_repair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import share_repair
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import make_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

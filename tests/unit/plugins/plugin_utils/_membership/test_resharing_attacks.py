@@ -14,9 +14,9 @@ import story
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from resharing_office import Office
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.succeed.outgoing_shares import OutgoingShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import new_shares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (

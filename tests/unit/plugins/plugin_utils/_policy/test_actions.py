@@ -15,10 +15,10 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.action import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.certify import csr as certificate_request
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.generate import private_key as provision
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr as certificate_request
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key as provision
 
 SENTINEL = "no host reads this"
 

@@ -23,8 +23,8 @@ import story
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from departed import Case
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_files, sealed_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -36,16 +36,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestMismatch,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery as host_flow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.decrypt import data_recovery_info, single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import RecoveredData
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery as host_flow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery_info
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recovery import data_recovery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -605,7 +606,7 @@ def test_an_obstacle_of_the_host_seals_nothing(case: Case, monkeypatch: pytest.M
     case.approve(request_id)
     with monkeypatch.context() as patch:
         if how == "full":
-            patch.setattr(_files, "write_new", full)
+            patch.setattr(safe_files, "write_new", full)
         else:
             (case.folder / "files").mkdir(parents=True, mode=0o700)
             case.folder.chmod(0o700)

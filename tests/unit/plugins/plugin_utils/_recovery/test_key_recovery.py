@@ -32,8 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_archive_info
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 KEYS = [

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import key_adoption
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_adoption
 
 
 class Loader(yaml.SafeLoader):
@@ -205,13 +205,13 @@ def test_a_key_that_decrypts_is_adopted_only_if_it_can_be_archived(etc):
 
 def test_the_files_of_another_user_establish_nothing(etc, monkeypatch):
     issue(etc / "www", "keyUsage=keyAgreement")
-    read = certificate_choice._files.read_existing
+    read = certificate_choice.safe_files.read_existing
 
     def read_as_foreign(path, *options):
         file = read(path, *options)
         return type(file)(**{**vars(file), "uid": os.getuid() + 1}) if path.endswith(".crt") else file
 
-    monkeypatch.setattr(certificate_choice._files, "read_existing", read_as_foreign)
+    monkeypatch.setattr(certificate_choice.safe_files, "read_existing", read_as_foreign)
     assert list_left_out(adopt(etc)) == ["www.key"]
 
 

@@ -13,8 +13,8 @@ import story
 from changing_office import Office, prove
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecordMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target

@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
     VaultUnavailable,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._flow.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives

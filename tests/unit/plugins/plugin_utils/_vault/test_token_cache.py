@@ -11,8 +11,8 @@ import time
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _memory_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.token_cache import (
     keep,
     recall,
@@ -132,7 +132,7 @@ def test_a_killed_worker_locks_nobody_out(name):
 
 def test_a_python_built_for_an_older_system_has_the_memory_too(monkeypatch):
     monkeypatch.delattr(os, "memfd_create", raising=False)
-    with _memory_file.opened(b"content") as file:
+    with memory_file.opened(b"content") as file:
         assert "memfd:content" in os.readlink(f"/proc/self/fd/{file.fileno()}")
         assert not os.get_inheritable(file.fileno())
         assert file.read() == b"content"

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import vault_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.setting_comparison import is_same_value
 

@@ -1,0 +1,161 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The keys that a task wants to archive, each with all the evidence on this host, and judged by it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    ArchiveRefusal,
+    DeclaredUsageOnlyRefused,
+    KeyopsError,
+    NotWrappable,
+    OptionError,
+    UnknownUsageRefused,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge, judge_declared
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.ssh import SshPlaces
+
+
+@dataclass(frozen=True)
+class Examined:
+    """One item of ``keys``: the key, and whether it may be archived.
+
+    Attributes:
+        item: the options.
+        evidence: None when there is no key: it is lost, or an earlier task of this run would have made it (check mode).
+        usage: when it may be archived.
+        refusal: when it may not.
+        stays_inside: why it does not come out of its token again; it has a receipt, so only the controller knows
+            whether it has to.
+        lost: there is no key, and the vault says that an archived one belongs there.
+    """
+
+    item: dict = field(repr=False)
+    evidence: Evidence | None = None
+    receipt: Receipt | None = None
+    usage: str | None = None
+    refusal: KeyopsError | None = None
+    stays_inside: KeyopsError | None = None
+    lost: bool = False
+
+
+@contextlib.contextmanager
+def open_tokens(task: HostTask) -> Iterator[Any]:
+    """The items that are on tokens (``keys_from_tokens.TokenKeys``), or None when all are in files."""
+    items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
+    if not items:
+        yield None
+        return
+    # Not at the top: keys in files need nothing of tokens.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_from_tokens
+
+    with keys_from_tokens.opened(
+        items, _receipts.choose_state_dir(task.params["state_dir"]), task.check_mode
+    ) as on_tokens:
+        yield on_tokens
+
+
+def examine(task: HostTask, files: KeyReader, on_tokens: Any) -> tuple[list[Examined], list[str]]:
+    """Every item judged by all the evidence on this host; an unreadable file is an error, not a refusal."""
+    belongs = set(task.relay.get("belongs", ()))
+    may_miss = [item["key"] for item in task.params["keys"]] if task.check_mode else belongs
+    read = keys_to_archive.read_all(task.params["keys"], may_miss, files, on_tokens)
+    existing = [(item, facts) for item, facts in zip(task.params["keys"], read) if facts]
+    keys_to_archive.check_repeated(existing)
+    subjects = [_make_subject(item, facts) for item, facts in existing]
+    for option in ("search", "authorized_keys"):
+        _check_absolute(option, task.params[option])
+    places = SshPlaces(extra=tuple(task.params["authorized_keys"]))
+    on_token = on_tokens.findings if on_tokens else None
+    # Each call has some of the keys, and these files may be the others'.
+    opened = frozenset(files.opened).union(task.relay.get("opened", ()))
+    inside = Findings((*files.certificates, *(on_token.certificates if on_token else ())), opened=opened)
+    gathered = evidences.gather(
+        subjects, _receipts.choose_state_dir(task.params["state_dir"]), task.params["search"], places, inside
+    )
+    evidence_of_each = iter(zip(gathered.evidence, gathered.receipts))
+    examined = [
+        judge_key(item, *next(evidence_of_each), on_tokens) if facts else _judge_missing(item, item["key"] in belongs)
+        for item, facts in zip(task.params["keys"], read)
+    ]
+    not_looked_at = (*gathered.not_looked_at, *(on_token.not_looked_at if on_token else ()))
+    return refuse_in_every_file(examined), [f"not examined for usage evidence: {text}" for text in not_looked_at]
+
+
+def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
+    """What refuses a key in one file refuses it in every other; mere lack of evidence hides no other refusal."""
+    ranked = sorted(
+        examined, key=lambda key: not isinstance(key.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused))
+    )
+    refusals = {key.evidence.facts.key_id: key.refusal for key in ranked if key.evidence and key.refusal}
+    return [
+        replace(key, refusal=refusals[key.evidence.facts.key_id], usage=None)
+        if key.evidence and key.evidence.facts.key_id in refusals
+        else key
+        for key in examined
+    ]
+
+
+def _check_absolute(option: str, paths: list[str]) -> None:
+    """Raise OptionError for a path that means something else wherever the module happens to run."""
+    for path in paths:
+        if not os.path.isabs(path):
+            raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
+
+
+def _make_subject(item: dict, facts: KeyFacts) -> evidences.Subject:
+    return evidences.Subject(
+        facts,
+        "" if reference.is_token(item["key"]) else reference.parse_stored(item["key"])[0],
+        item["usage"],
+        (
+            *evidences.read_named(item["certificates"]),
+            *certificate_files.read_own(item.get("certificate"), facts.key_id, None),
+        ),
+        item["accept_declared_usage"],
+    )
+
+
+def judge_key(item: dict, evidence: Evidence, receipt: Receipt | None, on_tokens: Any) -> Examined:
+    """One existing key with its usage or its refusal."""
+    try:
+        usage = judge(evidence)
+    except ArchiveRefusal as refusal:
+        return Examined(item, evidence, receipt, refusal=refusal)
+    try:
+        if evidence.facts.container == "token":
+            on_tokens.require_wrappable(item)
+    except NotWrappable as refusal:
+        if receipt is None:
+            return Examined(item, evidence, refusal=refusal)
+        return Examined(item, evidence, receipt, usage=usage, stays_inside=refusal)
+    return Examined(item, evidence, receipt, usage=usage)
+
+
+def _judge_missing(item: dict, lost: bool) -> Examined:
+    """A key that is lost, or does not exist yet (check mode) and is judged by what is declared."""
+    if lost:
+        return Examined(item, lost=True)
+    try:
+        judge_declared(item["key"], item["usage"])
+    except ArchiveRefusal as refusal:
+        return Examined(item, refusal=refusal)
+    return Examined(item)

@@ -1,0 +1,135 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The list of an import: a CSV file with the columns file, owner and password, as spreadsheets save it.
+
+Any cell may be a password, even in another column. So messages name line numbers and never quote the list.
+"""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import io
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+
+_COLUMNS = ("file", "owner", "password")
+_DELIMITERS = ",;\t|"
+_LIMIT = 64 * 1024 * 1024
+#: Titles, empty rows and Excel's ``sep=`` may precede the header.
+_HEADER_WITHIN = 50
+_MARKS = {
+    **{codecs.BOM_UTF32_LE: "utf-32", codecs.BOM_UTF32_BE: "utf-32", codecs.BOM_UTF8: "utf-8-sig"},
+    **{codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"},
+}
+#: XLSX and ODS; XLS and any workbook with a password.
+_WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+#: How Excel is told to keep leading zeros.
+_AS_TEXT = re.compile(r'="(.*)"')
+
+
+@dataclass(frozen=True)
+class Row:
+    """One row, by the line on which it begins. ``owner`` may be empty."""
+
+    line: int
+    file: str = field(repr=False)
+    owner: str = field(repr=False)
+    password: str = field(repr=False)
+
+    @property
+    def passwords(self) -> list[str]:
+        """The password as it is written, then without what a spreadsheet may have put around it."""
+        return list(dict.fromkeys((self.password, _read_cell(self.password))))
+
+
+def read(path: str) -> tuple[list[Row], list[str]]:
+    """The rows, and warnings.
+
+    Raises:
+        OptionError: the list cannot be read, or its columns are ambiguous.
+    """
+    try:
+        existing = safe_files.read_existing(path, _LIMIT, follow_links=True)
+    except FileError as error:
+        raise OptionError(f"list: {error}") from error
+    if existing is None:
+        raise OptionError(f"list: {path} does not exist on this host; copy it to the host that has the PKCS#12 files")
+    try:
+        text, warnings = _decode(existing.content)
+        rows = list(_parse(text))
+    except OptionError as error:
+        raise OptionError(f"list: {path}: {error}") from None
+    if not rows:
+        raise OptionError(f"list: {path} has no rows below its header; add one for each PKCS#12 file")
+    if existing.mode & 0o004:
+        warnings.append("it has passwords, and its mode lets every user read it; run chmod o-r on it")
+    return rows, [f"list: {path}: {warning}" for warning in warnings]
+
+
+def _decode(content: bytes) -> tuple[str, list[str]]:
+    if content.startswith(_WORKBOOKS):
+        raise OptionError("it is a spreadsheet workbook; save it as CSV UTF-8")
+    if content.startswith(b"$ANSIBLE_VAULT"):
+        raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
+    stated = next((name for mark, name in _MARKS.items() if content.startswith(mark)), None)
+    if stated is None and b"\0" in content[:64]:
+        stated = "utf-16-be" if content[:64:2].count(0) > content[1:64:2].count(0) else "utf-16-le"
+    try:
+        return content.decode(stated or "utf-8").lstrip("\ufeff"), []
+    except UnicodeDecodeError:
+        if stated:
+            raise OptionError(f"it is not valid {stated.removesuffix('-sig')}; save it as CSV UTF-8") from None
+    warning = "it is not UTF-8 and was read as Windows-1252; if names or passwords are wrong, save it as CSV UTF-8"
+    return content.decode("cp1252", "replace"), [warning]
+
+
+def _parse(text: str) -> Iterator[Row]:
+    lines = io.StringIO(text.rstrip("\x1a"), newline="")
+    header_line, names, dialect = _find_header(lines)
+    positions = [names.index(column) for column in _COLUMNS]
+    reader = csv.reader(lines, strict=True, **dialect)
+    line = header_line + 1
+    try:
+        for cells in reader:
+            if any(cell.strip() for cell in cells[len(names) :]):
+                raise OptionError(f"line {line} has more cells than the header; put quotes around its password")
+            file, owner, password = ((cells + [""] * len(names))[position] for position in positions)
+            if (file + owner + password).strip() and _read_names(cells) != names:
+                yield Row(line, _read_cell(file), _read_cell(owner).replace("\xa0", " "), password)
+            line = header_line + reader.line_num + 1
+    except csv.Error:
+        raise OptionError(
+            f'line {line} is not valid CSV; put quotes around a cell that has a quote, and double the inner quote ("")'
+        ) from None
+
+
+def _find_header(lines: Iterator[str]) -> tuple[int, list[str], dict]:
+    """The header's line number, its names, and the options of ``csv.reader`` that it shows."""
+    for number, line in zip(range(1, _HEADER_WITHIN + 1), lines):
+        for delimiter in _DELIMITERS:
+            names = _read_names(line.split(delimiter))
+            if not set(_COLUMNS) <= set(names):
+                continue
+            if any(names.count(column) > 1 for column in _COLUMNS):
+                raise OptionError(f"the header in line {number} has file, owner or password twice; rename one")
+            dialect = {"delimiter": delimiter, "skipinitialspace": f"{delimiter} " in line}
+            names = _read_names(next(csv.reader([line], delimiter=delimiter, skipinitialspace=True)))
+            if set(_COLUMNS) <= set(names):
+                return number, names, dialect
+    raise OptionError("it has no header with the columns file, owner and password; add this line: file,owner,password")
+
+
+def _read_names(cells: list[str]) -> list[str]:
+    return [cell.strip().strip('"').strip().lstrip("\ufeff").casefold() for cell in cells]
+
+
+def _read_cell(cell: str) -> str:
+    as_text = _AS_TEXT.fullmatch(cell.strip())
+    return as_text[1] if as_text else cell.strip()

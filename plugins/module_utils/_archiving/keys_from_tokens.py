@@ -1,0 +1,202 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Archive keys that are on tokens: the host's half, as key_archive.py calls it (docs/formats.md, "Keys from a token").
+
+1. The token makes K and wraps the private key under it.
+2. It wraps K to every agent, and proves with a CMAC under K whose key it is.
+3. What came out is sealed as any key is; only then the quorum's mathematics and the vault see it.
+
+Before that, all objects of the tokens are read: the same key may be there again and sign, and so may a certificate say.
+No step has K or the private key as a value of this process. The possession challenge is answered by the token.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyNotFound,
+    NotWrappable,
+    OptionError,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+    Asked,
+    OpenToken,
+    OpenTokens,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
+    possession,
+    reference,
+    token_facts,
+    token_halves,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import (
+    TokenKey,
+    WrappedKey,
+    write_statement,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
+
+
+@dataclass(frozen=True)
+class _Key:
+    """One item: the token that it is on, and its private key there, or None."""
+
+    token: OpenToken | None
+    private: TokenObject | None
+    facts: KeyFacts | None = None
+
+
+class TokenKeys:
+    """The items of ``keys`` that are on tokens, until the tokens are closed.
+
+    Attributes:
+        findings: the certificates on these tokens.
+    """
+
+    def __init__(self, items: list[dict], tokens: OpenTokens) -> None:
+        pool = token_facts.Pool(token_object for token in tokens.all for token_object in token.objects)
+        self._keys = {item["key"]: _find(item, tokens.of(item["key"]), pool) for item in items}
+        self.findings = _gather_findings(tokens)
+        self._wrappers: dict[int, Wrapper] = {}
+
+    def facts(self, item: dict, may_miss: bool) -> KeyFacts | None:
+        """The public facts of an item's key; None where there is none and it may miss.
+
+        Raises:
+            KeyNotFound: there is none.
+        """
+        key = self._keys[item["key"]]
+        if key.facts is None and not may_miss:
+            raise KeyNotFound(
+                f"{item['key']}: there is no such private key on the token; generate it with private_key first"
+            )
+        return key.facts
+
+    def load_for_signing(self, item: Mapping[str, Any]) -> object:
+        """Return the item's key as a private key object; None if it is gone, or the token does not let it sign."""
+        key = self._keys[item["key"]]
+        if key.token is None or key.private is None or not key.private.attributes.get("sign"):
+            return None
+        return card.make_usable(key.private, key.token.pin)
+
+    def require_wrappable(self, item: dict) -> None:
+        """Raise NotWrappable for a key that its token keeps inside: tried out by wrapping it, to no one."""
+        key = self._keys[item["key"]]
+        if key.token is None or key.private is None:
+            return
+        if key.private.attributes.get("extractable") is False:
+            raise NotWrappable(
+                f"the key {key.private.label!r} can never leave its token, not even wrapped (EXTRACTABLE false), so "
+                "it cannot be archived. Generate a new key that can be archived"
+            )
+        self._wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
+
+    def seal(self, item: dict, usage: str, owned: tuple[str, tuple[RecoveryGroup, ...]], challenge: dict) -> tuple:
+        """The sealed key of an eligible item, and the answer to its possession challenge.
+
+        Args:
+            owned: the key owner, and the groups.
+
+        Raises:
+            NotWrappable, TokenError: the token cannot do it.
+            RecoveryGroupError: an agent has no wrapping certificate.
+            StateError: the key does not exist any more.
+            PossessionNotProven: the challenge is not for this key.
+        """
+        key_owner, groups = owned
+        require_wrapping(groups)
+        key = self._keys[item["key"]]
+        if key.token is None or key.private is None or key.facts is None:
+            raise StateError(f"{item['key']} was removed while it was being archived: run again")
+        wrapper = self._wrapper(key.token)
+        wrapped = wrapper.wrap(key.private.handle, repr(key.private.label))  # 1
+        for_agents = _wrap_for_agents(wrapper, wrapped, key.facts.key_id, key_owner, groups)
+        token_key = TokenKey(key.facts, wrapped.wrapping, wrapped.blob, for_agents)
+        answer = possession.answer_challenge(card.make_usable(key.private), key.facts.key_id, challenge)
+        return seal_token_key(token_key, usage, key_owner, groups), answer  # 3
+
+    def _wrapper(self, token: OpenToken) -> Wrapper:
+        if id(token) not in self._wrappers:
+            self._wrappers[id(token)] = Wrapper(token.session, token.facts.label)
+        return self._wrappers[id(token)]
+
+
+def _wrap_for_agents(
+    wrapper: Wrapper, wrapped: Wrapped, key_id: str, key_owner: str, groups: tuple[RecoveryGroup, ...]
+) -> dict[tuple[str, str], WrappedKey]:
+    """2: K for every agent of every group."""
+    wrapped_keys = {}
+    for group, agent in [(every, member) for every in groups for member in every.agents]:
+        to = cms_parts.read_certificate_recipient(agent.wrapping_certificate)
+        oaep_hash, ciphertext = wrapper.wrap_to(wrapped.session_key, to.spki)
+        mac = wrapper.prove(wrapped.session_key, write_statement(key_id, key_owner, group.name, agent.agent_id))
+        wrapped_keys[group.name, agent.agent_id] = WrappedKey(
+            wrapped.wrapping, canonical.hash_bytes(to.spki), oaep_hash, ciphertext, mac
+        )
+    return wrapped_keys
+
+
+@contextmanager
+def opened(items: list[dict], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
+    """The items of ``keys`` that are on tokens, with their tokens open.
+
+    Args:
+        check_mode: the same check run may have made the missing tokens.
+
+    Raises:
+        OptionError: an option that is for files is given, or no PIN.
+        KeyReferenceError, TokenError, WrongPin: as OpenTokens.
+    """
+    lock_in = lock_folder(state_dir, check_mode)
+    with OpenTokens([_read_item(item) for item in items], lock_in, missing_ok=check_mode) as tokens:
+        for token in tokens.all:
+            token.survey(in_full=True)
+            token.objects = [token_halves.judge_as_seen(token_object) for token_object in token.objects]
+        yield TokenKeys(items, tokens)
+
+
+def _read_item(item: dict) -> Asked:
+    if item["passphrase"] is not None:
+        raise OptionError(f"passphrase: {item['key']} is on a token, which takes a PIN: give pin")
+    uri = reference.parse(item["key"]).uri
+    return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
+
+
+def _find(item: dict, token: OpenToken | None, pool: token_facts.Pool) -> _Key:
+    pair = token.key(reference.parse(item["key"]).uri) if token else None
+    private = pair.private if pair else None
+    return _Key(token, private, pool.facts(token_facts.facts_of(private)) if private else None)
+
+
+def _gather_findings(tokens: OpenTokens) -> Findings:
+    readings = [token_certificates.read(token.objects, token.facts) for token in tokens.all]
+    nameless = [
+        reading.show(f"the key {private.label!r} on the token {token.facts.label!r}")
+        + ": it can sign, and the token does not expose its public key, so it cannot be identified"
+        for token in tokens.all
+        for private in token.objects
+        if private.kind == "private_key"
+        and (private.key_id is None or private.problem)
+        and token_facts.may_sign(private.attributes)
+    ]
+    certificates = tuple(certificate for readable, dummy in readings for certificate in readable)
+    return Findings(certificates, (*(text for dummy, problems in readings for text in problems), *nameless))

@@ -1,0 +1,50 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Lets keys that were refused as signing keys sign their entries in the signing register."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import open_tokens
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+
+
+def run(task: HostTask) -> FlowResult:
+    """Prove possession of the items of ``keys``.
+
+    Relay in: ``{"key_ids": [key ID]}``, in the order of ``keys``; out: ``{"proofs": {key ID: base64}}``.
+    """
+    files = KeyReader()
+    proofs: dict[str, str] = {}
+    with open_tokens(task) as on_tokens:
+        for item, key_id in zip(task.params["keys"], task.relay["key_ids"]):
+            if reference.is_token(item["key"]):
+                add_proof(proofs, key_id, partial(on_tokens.load_for_signing, item))
+            else:
+                add_proof(proofs, key_id, partial(_load_file, files, item["key"], item["passphrase"]))
+    return FlowResult(False, [], relay={"proofs": proofs})
+
+
+def add_proof(proofs: dict[str, str], key_id: str, load: Callable[[], object]) -> None:
+    """Add the proof of the key that ``load`` returns, unless it is damaged or cannot sign."""
+    try:
+        private_key = load()
+        proof = None if private_key is None else signing_proof.prove(private_key, key_id)
+    except (KeyUnreadable, TokenError):
+        return  # the controller warns of each key without a proof
+    if proof is not None:
+        proofs[key_id] = canonical.encode(proof)
+
+
+def _load_file(files: KeyReader, key: str, passphrase: str | None) -> object:
+    _loaded, private_key = files.load_sound(key, passphrase)
+    return private_key

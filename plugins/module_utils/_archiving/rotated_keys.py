@@ -1,0 +1,121 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Finds and examines the predecessors of the keys that key_archive is given, so that they follow a change of agents.
+
+A predecessor never fails the task: what cannot be examined is named in a warning.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
+    Examined,
+    examine,
+    open_tokens,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, rotation_notes
+
+_PREDECESSOR = re.compile(r"(.+)\.[0-9a-f]{16}")
+
+
+def make_item(item: Mapping[str, Any], key: str, certificate: str | None) -> dict[str, Any]:
+    """Return the item of ``keys`` for a predecessor. Its usage is its own, which a rotation may have changed."""
+    return {
+        **item,
+        "key": key,
+        "certificate": certificate,
+        "certificates": [],
+        "place": None,
+        "usage": None,
+        "accept_declared_usage": False,
+    }
+
+
+def examine_predecessors(task: HostTask, listed: Collection[str]) -> tuple[list[tuple[int, Examined]], list[str]]:
+    """Return each predecessor with the index of its item in ``keys``, and warnings.
+
+    Args:
+        listed: the IDs of the keys that the task lists itself.
+    """
+    finder = _Finder(_receipts.choose_state_dir(task.params["state_dir"]), listed)
+    found = [(index, old) for index, item in enumerate(task.params["keys"]) for old in finder.find(item)]
+    if not found:
+        return [], finder.warnings
+    items = [item for _index, item in found]
+    # A predecessor on a token is known only from a note, and may be gone.
+    part = replace(task, params={**task.params, "keys": items}, relay={"belongs": [item["key"] for item in items]})
+    try:
+        with open_tokens(part) as on_tokens:
+            examined, _not_examined = examine(part, finder.files, on_tokens)
+    except KeyopsError as error:
+        return [], [*finder.warnings, f"{len(items)} old key(s) are not archived to the current groups: {error}"]
+    existing = [(index, key) for (index, _item), key in zip(found, examined) if key.evidence]
+    return existing, finder.warnings
+
+
+class _Finder:
+    """Lists the predecessors of one item after the other. Each directory is read once, and each key returned once."""
+
+    def __init__(self, state_dir: str, listed: Collection[str]) -> None:
+        self.files = KeyReader()
+        self.warnings: list[str] = []
+        self._state_dir = state_dir
+        self._seen = set(listed)
+        self._directories: dict[str, dict[str, list[str]]] = {}
+
+    def find(self, item: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+        """Yield an item of ``keys`` for each predecessor of this one."""
+        if reference.is_stored(item["key"]):
+            return
+        try:
+            old_keys = list(self._find_on_token(item) if reference.is_token(item["key"]) else self._find_files(item))
+        except (KeyopsError, OSError) as error:
+            self.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
+            return
+        for key, key_id in old_keys:
+            if key_id in self._seen:
+                continue
+            self._seen.add(key_id)
+            certificates = filter(os.path.lexists, rotation_files.list_old_public_files(item, key_id))
+            yield make_item(item, key, next(certificates, None))
+
+    def _find_on_token(self, item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+        # Not at the top: keys in files need nothing of tokens.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
+        label = reference.parse(item["key"]).uri.label
+        for key_id in rotation_notes.read(self._state_dir, item["key"]):
+            yield uri.rename(item["key"], rotation_files.old_of(label, key_id)), key_id
+
+    def _find_files(self, item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+        for stem in dict.fromkeys([os.path.normpath(item["key"]), rotation_files.aside(item, "key")]):
+            for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
+                try:
+                    facts = self.files.facts(path, item["passphrase"])
+                except KeyopsError as error:
+                    self.warnings.append(f"an old key is not archived to the current groups: {error}")
+                    continue
+                if facts is not None and path == rotation_files.old_of(stem, facts.key_id):
+                    yield path, facts.key_id
+
+    def _list_directory(self, directory: str) -> dict[str, list[str]]:
+        """Return the paths that are named like predecessors, by the path that they extend."""
+        if directory not in self._directories:
+            by_stem: dict[str, list[str]] = {}
+            for name in sorted(os.listdir(directory)) if os.path.isdir(directory) else ():
+                if match := _PREDECESSOR.fullmatch(name):
+                    by_stem.setdefault(os.path.join(directory, match[1]), []).append(os.path.join(directory, name))
+            self._directories[directory] = by_stem
+        return self._directories[directory]

@@ -1,0 +1,83 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Reads the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
+
+Any encoding that certificate_reading.py supports is accepted. Only certificates and CSRs leave the host, as PEM; the
+controller validates them (plugin_utils/_certificates/issued.py).
+"""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import path_in_errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+
+
+@dataclass(frozen=True)
+class CertificateFile:
+    """A file with its certificates and CSRs; ``problem`` says why it has none."""
+
+    file: safe_files.ExistingFile = field(repr=False)
+    parts: tuple[CertificateFacts, ...]
+    problem: str = ""
+
+    @property
+    def digest(self) -> str:
+        """SHA-256 of the file."""
+        return hashlib.sha256(self.file.content).hexdigest()
+
+    @property
+    def certificates(self) -> list[CertificateFacts]:
+        """The parts without CSRs."""
+        return [part for part in self.parts if part.kind == certificate_parts.CERTIFICATE]
+
+    def keep_path(self, key_id: str) -> CertificateFile:
+        """With only the certificate of this key and its issuers, in that order."""
+        return replace(self, parts=ca_replies.build_path(self.parts, key_id) or self.parts)
+
+    @property
+    def text(self) -> str:
+        """The parts as PEM (RFC 7468), without challenge passwords."""
+        return b"".join(pem.write(part.kind.upper(), part.public_der) for part in self.parts).decode()
+
+
+def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
+    """The file at this path, or None if there is none. With a passphrase it may be a keystore."""
+    existing = safe_files.read_existing(path, follow_links=True)
+    if existing is None:
+        return None
+    try:
+        if passphrase and key_bundles.is_keystore(existing.content):
+            with path_in_errors(path):
+                certificates = key_bundles.import_keystores().read(existing.content, passphrase).certificates
+            return CertificateFile(existing, tuple(certificate_reading.read_der(der, path) for der in certificates))
+        return CertificateFile(existing, certificate_reading.parse(existing.content, path))
+    except FormatError as error:
+        return CertificateFile(existing, (), str(error))
+
+
+def read_reply(path: str) -> CertificateFile | None:
+    """As ``read``, for a file from a CA, which may also be PKCS#7."""
+    existing = safe_files.read_existing(path, follow_links=True)
+    if existing is None:
+        return None
+    try:
+        return CertificateFile(existing, ca_replies.parse(existing.content, path))
+    except FormatError as error:
+        return CertificateFile(existing, (), str(error))
+
+
+def read_own(path: str | None, key_id: str, passphrase: str | None) -> list[CertificateFacts]:
+    """The certificates of this key in a file; none without one."""
+    found = read(path, passphrase) if path else None
+    return [certificate for certificate in found.certificates if certificate.key_id == key_id] if found else []

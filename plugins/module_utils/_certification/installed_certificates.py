@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Which certificates this collection installed on a host, and those that it replaced (docs/formats.md).
+
+A note is named by its certificate's digest, so it stays valid when a rotation moves the file. It is written before the
+certificate is installed. A certificate without a note is somebody else's.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import asdict, dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+
+_FORMAT = "keyops-installed/1"
+_FIELDS = {"asked": str, "issuer_id": str, "replaced": str}
+
+
+@dataclass(frozen=True)
+class Note:
+    """How a certificate came here.
+
+    Attributes:
+        asked: digest of what its CSR requested.
+        issuer_id: the issuer as the inventory named it, or empty.
+        replaced: the path of the certificate that it replaced, or empty.
+    """
+
+    asked: str
+    issuer_id: str
+    replaced: str
+
+
+def _locate(state_dir: str, der: bytes, ending: str) -> str:
+    return os.path.join(state_dir, "certificates", f"{canonical.hash_bytes(der)}.{ending}")
+
+
+def read_note(state_dir: str, found: CertificateFile | None) -> Note | None:
+    """The note of the first certificate in a file; raises StateError if it is damaged."""
+    if found is None or not found.certificates:
+        return None
+    path = _locate(state_dir, found.certificates[0].der, "json")
+    existing = safe_files.read_existing(path)
+    if existing is None:
+        return None
+    try:
+        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+    except FormatError as error:
+        raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
+    return Note(**{name: value[name] for name in _FIELDS})
+
+
+def make_note(state_dir: str, der: bytes, note: Note) -> safe_files.NewFile:
+    """The file of a note, for ``store``."""
+    return safe_files.NewFile(_locate(state_dir, der, "json"), canonical.dumps({"format": _FORMAT, **asdict(note)}))
+
+
+def make_copy(state_dir: str, found: CertificateFile | None) -> list[safe_files.NewFile]:
+    """The file that keeps the certificates of one that is about to be replaced, if it has any."""
+    if found is None or not found.certificates:
+        return []
+    return [safe_files.NewFile(_locate(state_dir, found.certificates[0].der, "pem"), found.text.encode())]
+
+
+def store(files: list[safe_files.NewFile]) -> None:
+    """Write notes and copies, durably."""
+    if files:
+        safe_files.make_private_folder(os.path.dirname(files[0].path))
+        safe_files.replace_all(files)

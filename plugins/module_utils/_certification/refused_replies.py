@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Certificates that a CA issued and the controller refused (docs/formats.md).
+
+Each is kept, because it is valid until somebody revokes it. A note for the CSR and issuer keeps later runs from
+ordering the same certificate again.
+"""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+
+_FORMAT = "keyops-refused/1"
+#: What the controller gets of a note; ``order`` is the digest of what was requested from which issuer.
+FIELDS = {"order": str, "serial": str, "problem": str, "reply": str}
+
+
+def locate_note(state_dir: str, certificate_path: str) -> str:
+    """The note of the last refusal for this certificate path."""
+    return os.path.join(state_dir, "refused", f"{canonical.hash_bytes(os.fsencode(certificate_path))[:32]}.json")
+
+
+def read_note(state_dir: str, certificate_path: str) -> dict[str, str]:
+    """``FIELDS``, which are empty without a note, and the ``path`` of the note; raises StateError if it is damaged."""
+    path = locate_note(state_dir, certificate_path)
+    existing = safe_files.read_existing(path)
+    try:
+        value = canonical.load_object(existing.content, _FORMAT, FIELDS) if existing else {}
+    except FormatError as error:
+        raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
+    return {"path": path, **{name: value.get(name, "") for name in FIELDS}}
+
+
+def keep(state_dir: str, refused: dict) -> None:
+    """Store ``content`` under its serial number, and then the note for ``path``."""
+    content, note_path = refused["content"].encode(), locate_note(state_dir, refused["path"])
+    directory = os.path.dirname(note_path)
+    # Two CAs may use the same serial number.
+    reply = os.path.join(directory, f"{refused['serial']}-{canonical.hash_bytes(content)[:8]}.pem")
+    note = {"format": _FORMAT, "reply": reply, **{name: refused[name] for name in ("order", "serial", "problem")}}
+    safe_files.make_private_folder(directory)
+    safe_files.replace_all([safe_files.NewFile(reply, content), safe_files.NewFile(note_path, canonical.dumps(note))])
+
+
+def forget(state_dir: str, certificate_path: str) -> None:
+    """Remove the note once a certificate is installed; the refused one stays."""
+    path = locate_note(state_dir, certificate_path)
+    if os.path.lexists(path):
+        safe_files.remove(path)

@@ -1,0 +1,53 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The files of ACME HTTP-01 challenges (RFC 8555 section 8.3). They are public; acme_ordering.py checks the names.
+
+The web server's user may own the webroot, so a link at a file's name is replaced and never followed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import tempfile
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+
+_DIRECTORY = ".well-known/acme-challenge"
+
+
+def publish(webroot: str, challenges: Mapping[str, str]) -> None:
+    """Write a file for each token. Directories that exist keep their modes."""
+    if not os.path.isdir(webroot):
+        raise OptionError(
+            f"acme.webroot: {webroot} is not a directory on this host. Give the directory that the web server serves"
+        )
+    directory = os.path.join(webroot, _DIRECTORY)
+    umask = os.umask(0o022)
+    try:
+        os.makedirs(directory, 0o755, exist_ok=True)
+        for token, proof in challenges.items():
+            descriptor, draft = tempfile.mkstemp(dir=directory)
+            with os.fdopen(descriptor, "w", encoding="ascii") as file:
+                os.fchmod(descriptor, 0o644)
+                file.write(proof)
+            os.replace(draft, os.path.join(directory, token))
+    except OSError as error:
+        raise explain_error(error, directory) from error
+    finally:
+        os.umask(umask)
+
+
+def withdraw(webroot: str, challenges: Mapping[str, str]) -> None:
+    """Remove the files."""
+    for token in challenges:
+        path = os.path.join(webroot, _DIRECTORY, token)
+        try:
+            with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+                os.unlink(path)
+        except OSError as error:
+            raise explain_error(error, path) from error

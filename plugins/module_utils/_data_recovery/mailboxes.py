@@ -1,0 +1,39 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Sources of many items, read from begin to end: files here, folders and volumes in folders_and_volumes.py."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    earlier_outcomes,
+    streamed_output,
+    whole_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.whole_files import WholeFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_job import Job
+
+
+def recover(job: Job, progress: Progress) -> None:
+    """Decrypt all items.
+
+    Raises:
+        KeyopsError: the source cannot be read as what it is, or something of this host stands in the way.
+    """
+    source = job.source
+    if source.kind in ("maildir", "folder", "ntfs"):
+        # Not at the top: most mailboxes are files.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import folders_and_volumes
+
+        folders_and_volumes.recover(job, progress)
+        return
+    size = (streamed_output.read_state_at(source.src) or {"size": 0})["size"]
+
+    def is_ours(state: dict) -> bool:
+        return earlier_outcomes.is_ours(job.state_dir, source, state)
+
+    earlier = earlier_outcomes.read_facts(job.state_dir, source)
+    whole = WholeFile(source.src, source.dest, source.kind, job.keys, job.check_mode, job.keep, is_ours, earlier)
+    job.changed = whole_files.recover(whole, job.tally, progress.bytes_of(size, job.tally))

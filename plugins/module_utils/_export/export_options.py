@@ -1,0 +1,222 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What key_export is asked for: its options, checked before anything is read.
+
+A key on a token is not exported: it goes from there into another token by recovery alone.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import envelope, passwords
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES, Profile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import HMAC, PBMAC1
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyReferenceError,
+    OptionError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_mode
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate as sealing_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+
+try:
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+
+@dataclass(frozen=True)
+class Handover:
+    """How a generated password reaches its owner: DER of whom it is sealed to, and the file, or None for the vault."""
+
+    recipient: bytes = field(repr=False)
+    dest: str | None = None
+
+
+@dataclass(frozen=True)
+class Wish:
+    """One item of ``exports``, as far as its options say it.
+
+    Attributes:
+        item: the options.
+        dest: path of the file, or the URI of the key on a token.
+        sealed_to: DER of the owner's transport certificate, or None.
+    """
+
+    item: dict = field(repr=False)
+    dest: str
+    format: str
+    profile: Profile
+    mac: str
+    handover: Handover | None = None
+    sealed_to: bytes | None = field(default=None, repr=False)
+    mode: int | None = None
+
+    @property
+    def mail(self) -> envelope.Mail:
+        """The header of the mail that it goes into."""
+        recipient = self.item["encrypt_to"]
+        name = os.path.splitext(os.path.basename(self.dest))[0] + (".pem" if self.format == "pkcs8" else ".p12")
+        return envelope.Mail(recipient["from"] or "", recipient["to"] or "", recipient["subject"], name)
+
+    @property
+    def opens_here(self) -> bool:
+        """Whether what is written can be opened again with what the task gives."""
+        return self.handover is None and self.sealed_to is None
+
+
+def read_wishes(items: Sequence[dict]) -> list[Wish]:
+    """Every item's options.
+
+    Raises:
+        OptionError, KeyReferenceError: an option is wrong; the message names it.
+    """
+    wishes = [_read_wish(item) for item in items]
+    written = [wish.dest for wish in wishes] + [
+        wish.handover.dest for wish in wishes if wish.handover and wish.handover.dest
+    ]
+    if len(set(written)) != len(written):
+        raise OptionError("exports: two of them would write the same file")
+    read = {os.path.realpath(path) for item in items for key in item["keys"] for path in _files_of(key)}
+    for path in written:
+        if os.path.realpath(path) in read:
+            raise OptionError(f"exports: {path} would be overwritten, but is also read as a key or certificate")
+    return wishes
+
+
+def _files_of(key: dict) -> list[str]:
+    return [path for path in (key["key"], key["certificate"], *key["chain"]) if path]
+
+
+def _read_wish(item: dict) -> Wish:
+    if not item["keys"]:
+        raise OptionError("keys: name at least one key")
+    for key in item["keys"]:
+        if reference.is_token(key["key"]):
+            raise KeyReferenceError(
+                "key: a key on a token never leaves it in plaintext, so it cannot be exported; archive it, and "
+                "recover it into the other token"
+            )
+    _check_provider(item)
+    if item["format"] == "token":
+        return _read_token_wish(item)
+    if item["pin"] is not None or item["extractable"]:
+        raise OptionError("pin, extractable: these options apply only to tokens; leave them out, or give format: token")
+    if item["format"] == "pkcs8":
+        _check_pkcs8(item)
+    if item["mac"] == PBMAC1 and (item["format"], item["profile"]) != ("pkcs12", "modern"):
+        raise OptionError("mac: pbmac1 requires format: pkcs12 with profile: modern")
+    wish = Wish(
+        item=item,
+        dest=_read_path(item["dest"], "dest"),
+        format=item["format"],
+        profile=PROFILES[item["profile"]],
+        mac=item["mac"],
+        handover=_read_handover(item),
+        mode=None if item["mode"] is None else read_mode(item["mode"]),
+    )
+    if item["encrypt_to"]:
+        wish = replace(wish, sealed_to=_read_certificate(item["encrypt_to"]["certificate"], "encrypt_to.certificate"))
+        envelope.check_mail(wish.mail)
+    return wish
+
+
+def _read_token_wish(item: dict) -> Wish:
+    for option in ("password", "password_to", "encrypt_to", "owner", "group"):
+        if item[option] is not None:
+            raise OptionError(f"{option}: it does not apply to a key on a token; leave it out")
+    if not reference.is_token(item["dest"]) or len(item["keys"]) != 1:
+        raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
+    reference.parse(item["dest"])
+    return Wish(item, item["dest"], "token", PROFILES["modern"], HMAC)
+
+
+def _check_provider(item: dict) -> None:
+    provider = item["windows_provider"]
+    if provider is None:
+        return
+    if item["format"] != "pkcs12":
+        raise OptionError("windows_provider: only a PKCS#12 file names a provider; omit it, or give format: pkcs12")
+    if not (provider.isprintable() and provider == provider.strip() and 1 <= len(provider) <= 255):
+        raise OptionError("windows_provider: give the name as certutil -csplist shows it, 1 to 255 characters")
+
+
+def _check_pkcs8(item: dict) -> None:
+    if len(item["keys"]) != 1:
+        raise OptionError("keys: a PKCS#8 file holds one key; give format: pkcs12 for several")
+    if item["profile"] == "windows":
+        raise OptionError("profile: Windows imports PKCS#12; give format: pkcs12, or another profile")
+
+
+def _read_path(text: str, option: str) -> str:
+    try:
+        return reference.parse_path(text).path
+    except KeyReferenceError as error:
+        raise OptionError(f"{option}: {str(error).removeprefix('key: ')}") from error
+
+
+def _read_handover(item: dict) -> Handover | None:
+    to = item["password_to"]
+    if (item["password"] is None) == (to is None):
+        raise OptionError("password: give either password, or password_to to have one generated")
+    if to is None:
+        passwords.check(item["password"])
+        return None
+    if (to["dest"] is None) != bool(to["vault"]):
+        raise OptionError("password_to: give either dest, for a file on this host, or vault: true")
+    if (to["certificate"] is None) == (to["public_key"] is None):
+        raise OptionError("password_to: give either the owner's certificate or public_key")
+    if to["certificate"] is not None:
+        recipient = _read_certificate(to["certificate"], "password_to.certificate")
+    else:
+        recipient = _read_public_key(to["public_key"])
+    return Handover(recipient, _read_path(to["dest"], "password_to.dest") if to["dest"] else None)
+
+
+def _read_certificate(text: str, option: str) -> bytes:
+    certificate = sealing_certificates.read_certificate(text, option, None)
+    sealing_certificates.check_encrypts(certificate, option)
+    return certificate
+
+
+def _read_public_key(text: str) -> bytes:
+    if pem.names_private_key(text):
+        raise OptionError("password_to.public_key: holds a private key; replace that key, because it was disclosed")
+    try:
+        loaded = serialization.load_der_public_key(pem.read_only(text, pem.PUBLIC_KEY))
+        data: bytes = loaded.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+        cms_parts.read_key_recipient(data)
+    except (ValueError, TypeError, UnsupportedAlgorithm, FormatError) as error:
+        raise OptionError(
+            "password_to.public_key: is not a PEM public key (BEGIN PUBLIC KEY) that is suitable for encryption: RSA "
+            "of at least 2048 bits, or P-256, P-384 or P-521"
+        ) from error
+    return data
+
+
+def require_writable(wish: Wish) -> None:
+    """Before anything is written: the folders of a wish are there, and the certificates that it is sealed to are valid.
+
+    What was sealed to a certificate that has expired since stays as it is.
+
+    Raises:
+        FileError, OptionError: it cannot be written; the message names the option.
+    """
+    for option in ("encrypt_to", "password_to"):
+        pem = (wish.item[option] or {}).get("certificate")
+        if pem:
+            sealing_certificates.read_certificate(pem, f"{option}.certificate", times.now())
+    for path in (wish.dest, wish.handover.dest if wish.handover else None):
+        if path:
+            safe_files.check_target(path, wish.item["owner"], wish.item["group"])

@@ -1,0 +1,168 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Files that are complete before they have a name: content, mode and owner are on disk first, then comes the name.
+
+A draft has no name at all where the file system allows that (``O_TMPFILE``), so ``kill -9`` leaves nothing. Elsewhere,
+and for the instant in which it replaces another file, it has a hidden name and holds a lock until it is renamed; the
+next writer in that folder removes hidden files whose lock nobody holds (see ``safe_directories.sweep``).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import itertools
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+
+#: fsync waits for the disk; together they share the journal's commits. Measured: more than 4 gain nothing.
+_SYNC_THREADS = 4
+
+
+@dataclass(frozen=True)
+class NewFile:
+    """A file to write. ``owner`` and ``group`` are names or numbers; None leaves the process's own.
+
+    ``more`` comes behind ``content``, piece by piece and once: for what is better never in memory as a whole.
+    With ``inherits``, it gets the access control list and the other extended attributes of the file that it replaces.
+    """
+
+    path: str
+    content: bytes = field(repr=False)
+    mode: int = 0o600
+    owner: str | None = None
+    group: str | None = None
+    inherits: bool = False
+    more: Iterable[bytes] = field(default=(), repr=False)
+
+
+class Draft:
+    """A file that is complete but for its name."""
+
+    def __init__(self, file: NewFile, folder: int, ids: tuple[int, int]) -> None:
+        self.file, self.folder, self.name = file, folder, os.path.basename(file.path)
+        self.hidden: str | None = None
+        self.descriptor = self._open()
+        try:
+            os.fchown(self.descriptor, *ids)
+            if file.inherits:
+                self._inherit()
+            os.fchmod(self.descriptor, file.mode)
+            for piece in itertools.chain([file.content], file.more):
+                rest = memoryview(piece)
+                while rest:
+                    rest = rest[os.write(self.descriptor, rest) :]
+        except BaseException:  # whoever makes the pieces may fail in any way
+            self.close()
+            raise
+
+    def _inherit(self) -> None:
+        try:
+            old = os.open(self.name, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=self.folder)
+        except FileNotFoundError:
+            return
+        # Not at the top: most files are new.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
+
+        try:
+            extended_attributes.hand_on(old, self.descriptor, self.file.mode)
+        finally:
+            os.close(old)
+
+    def _open(self) -> int:
+        try:
+            descriptor = os.open(".", os.O_WRONLY | os.O_CLOEXEC | os.O_TMPFILE, 0o600, dir_fd=self.folder)
+        except OSError as error:
+            # What file systems without nameless files answer (NFS, some overlays), and kernels that know none.
+            if error.errno not in (errno.EOPNOTSUPP, errno.EISDIR, errno.ENOENT, errno.EINVAL):
+                raise
+        except AttributeError:
+            pass
+        else:
+            if os.path.exists(f"/proc/self/fd/{descriptor}"):
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                return descriptor
+            os.close(descriptor)
+        self.hidden, descriptor = safe_directories.create_hidden(self.folder)
+        return descriptor
+
+    def link(self) -> bool:
+        """Give it its name; False when something has it."""
+        try:
+            self._link(self.name)
+        except FileExistsError:
+            return False
+        except OSError as error:
+            raise explain_error(error, self.file.path) from error
+        return True
+
+    def rename(self) -> None:
+        """Give it its name, whatever had it."""
+        try:
+            hidden = self.hidden or safe_directories.make_hidden_name()
+            if self.hidden is None:
+                self._link(hidden)
+                self.hidden = hidden
+            os.rename(hidden, self.name, src_dir_fd=self.folder, dst_dir_fd=self.folder)
+            self.hidden = None
+        except OSError as error:
+            raise explain_error(error, self.file.path) from error
+
+    def _link(self, name: str) -> None:
+        if self.hidden is None:
+            os.link(f"/proc/self/fd/{self.descriptor}", name, dst_dir_fd=self.folder, follow_symlinks=True)
+        else:
+            os.link(self.hidden, name, src_dir_fd=self.folder, dst_dir_fd=self.folder, follow_symlinks=False)
+
+    def close(self) -> None:
+        if self.hidden is not None:
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(self.hidden, dir_fd=self.folder)
+        os.close(self.descriptor)
+
+
+@contextlib.contextmanager
+def drafts_of(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]]]:
+    """The drafts of all files, on disk, and the descriptors of their folders."""
+    with contextlib.ExitStack() as stack:
+        folders: dict[str, int] = {}
+        drafts = []
+        for file in files:
+            parent = os.path.dirname(file.path)
+            if parent not in folders:
+                safe_directories.make_missing(parent)
+                folders[parent] = stack.enter_context(safe_directories.opened(parent, to_write=True))
+                safe_directories.sweep(folders[parent])
+            ids = file_owners.find_owner_ids(file.owner, file.group)
+            try:
+                draft = Draft(file, folders[parent], ids)
+            except OSError as error:
+                raise explain_error(error, file.path) from error
+            stack.callback(draft.close)
+            drafts.append(draft)
+        sync([draft.descriptor for draft in drafts])
+        yield drafts, list(folders.values())
+
+
+def sync(descriptors: list[int]) -> None:
+    """Wait until all these files or folders are on disk.
+
+    Raises:
+        FileError: the disk is full or fails.
+    """
+    try:
+        if len(descriptors) == 1:
+            os.fsync(descriptors[0])
+        elif descriptors:
+            with ThreadPoolExecutor(min(_SYNC_THREADS, len(descriptors))) as pool:
+                list(pool.map(os.fsync, descriptors))
+    except OSError as error:
+        raise explain_error(error, "the written files") from error

@@ -1,0 +1,68 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The options of private_key that say something of keys on tokens, checked."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, USUAL
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.kept_requests import check_request
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+
+
+@dataclass(frozen=True)
+class TokenWish:
+    """The options of an item that say something of keys on tokens.
+
+    Attributes:
+        uri: with library, token and label.
+        pin: the user PIN.
+        archive: ``required``, ``possible`` or ``never``.
+        unwrap: whether it may unwrap keys into the token, too.
+        request: the options of the request of a nonsigning key, or None.
+        accept_findings: the promises that the token may break.
+        sealed: whether nobody changes it any more; a successor that signs is sealed when it takes its place.
+    """
+
+    uri: TokenUri
+    pin: str = field(repr=False)
+    archive: str
+    unwrap: bool
+    request: dict | None = field(compare=False)
+    accept_findings: tuple[str, ...]
+    sealed: bool = True
+
+
+def read(item: dict, uri: TokenUri) -> TokenWish:
+    """The checked options of one item.
+
+    Raises:
+        OptionError, AlgorithmError: one is wrong, or does not fit the usage.
+    """
+    usage, archive = item["usage"], item.get("archive") or "possible"
+    if archive == "required" and usage is not None and usage not in NONSIGNING:
+        raise OptionError(
+            f"archive: a key of the usage {usage} is a signing key, which is never archived; leave it out"
+        )
+    unwrap = bool(item.get("unwrap"))
+    if unwrap and usage not in (None, "key_transport"):
+        raise OptionError(f"unwrap: a key of the usage {usage} cannot unwrap keys; only key_transport can")
+    accepted = tuple(item.get("accept_findings") or ())
+    unknown = [name for name in accepted if name not in probe.NAMES]
+    if unknown:
+        known = ", ".join(probe.NAMES)
+        raise OptionError(f"accept_findings: {unknown[0]!r} is not a check of the probe; the checks are {known}")
+    request = item.get("request")
+    if request is not None and item["state"] == "present":
+        check_request(request, usage, item["algorithm"] or USUAL[usage])
+    sealed = item.get("sealed", True)
+    if not sealed and usage in NONSIGNING:
+        raise OptionError(
+            f"sealed: a key of the usage {usage} could be given another usage before it is archived; leave it out"
+        )
+    return TokenWish(uri, session.choose_pin(item.get("pin"), uri), archive, unwrap, request, accepted, sealed)

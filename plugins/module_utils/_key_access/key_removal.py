@@ -1,0 +1,198 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The only code on a host that removes or overwrites what may be the last copy of a private key.
+
+1. ``inspect`` finds out whether each key may have encrypted data (_usage/encryption_evidence.py).
+2. For a key that may have, the flow asks the controller, which confirms the archive only if today's agents can recover
+   it (plugin_utils/_status/removal_check.py).
+3. ``authorize`` decides, and returns a ``Permit``.
+4. The functions that destroy take a ``Permit``.
+
+tests/unit/test_removal_paths.py fails for any other code that could destroy a key.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A key that a flow wants to remove or overwrite.
+
+    Attributes:
+        key: its key reference.
+        paths: its file, and any earlier path of it. Certificates in these directories are evidence.
+        certificates: files with further certificates or CSRs. They need not exist.
+        embedded: the certificates in the key's own file.
+        is_waived: ``destroy_unarchived`` is set.
+    """
+
+    key: str
+    facts: KeyFacts
+    declared_usage: str | None
+    paths: Sequence[str] = ()
+    certificates: Sequence[str] = ()
+    embedded: Sequence[CertificateFacts] = field(default=(), repr=False)
+    is_waived: bool = False
+
+
+@dataclass(frozen=True)
+class Removal:
+    """What the host knows about losing one key.
+
+    Attributes:
+        reason: why the key may have encrypted data; None if it has only signed.
+        sealed_key: the archive that this host's receipt names, or None.
+        is_signing_key: it carries or is declared with a signing usage, so it cannot be archived.
+    """
+
+    key: str
+    key_id: str
+    reason: str | None
+    sealed_key: str | None
+    is_signing_key: bool
+    is_waived: bool
+
+    @property
+    def needs_archive(self) -> bool:
+        """Return whether the controller must confirm its archive."""
+        return self.reason is not None and not self.is_waived
+
+
+@dataclass(frozen=True)
+class Permit:
+    """The result of ``authorize``, which alone creates one."""
+
+    key_id: str
+
+
+@dataclass(frozen=True)
+class Replacement:
+    """A key file to overwrite; ``facts`` are those of the old key."""
+
+    permit: Permit
+    facts: KeyFacts
+    old: safe_files.ExistingFile
+    new: safe_files.NewFile
+
+
+def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
+    """Evaluate the evidence about each key.
+
+    Raises:
+        FileError, StateError: a receipt cannot be read.
+    """
+    if not candidates:
+        return []
+    # Not at the top: most runs remove nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence
+
+    evidence, unreadable = _gather_evidence(candidates, state_dir)
+    removals = []
+    for index, candidate in enumerate(candidates):
+        reasons = (encryption_evidence.may_have_encrypted(item) for item in evidence[index])
+        reason = unreadable.get(index) or next(filter(None, reasons), None)
+        receipt = _receipts.read_receipt(state_dir, candidate.facts.key_id)
+        removals.append(
+            Removal(
+                key=candidate.key,
+                key_id=candidate.facts.key_id,
+                reason=reason,
+                sealed_key=receipt.sealed_key if receipt else None,
+                is_signing_key=(candidate.facts.bound_usage or candidate.declared_usage) in SIGNING,
+                is_waived=candidate.is_waived,
+            )
+        )
+    return removals
+
+
+def _gather_evidence(
+    candidates: Sequence[Candidate], state_dir: str
+) -> tuple[dict[int, list[Evidence]], dict[int, str]]:
+    """Return, by index, the evidence for each path of a key, and the reason if a named file cannot be read."""
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence, evidence_gathering
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+
+    evidence: dict[int, list[Evidence]] = {}
+    unreadable: dict[int, str] = {}
+    subjects: list[tuple[int, evidence_gathering.Subject]] = []
+    for index, candidate in enumerate(candidates):
+        evidence[index] = []
+        if not encryption_evidence.depends_on_certificates(candidate.facts, candidate.declared_usage):
+            evidence[index].append(Evidence(candidate.facts, candidate.declared_usage))
+            continue
+        try:
+            named = evidence_gathering.read_named([path for path in candidate.certificates if os.path.lexists(path)])
+        except (FileError, FormatError) as error:
+            unreadable[index] = f"its certificate or CSR cannot be read, and may allow encryption: {error}"
+            continue
+        named += tuple(candidate.embedded)
+        for path in candidate.paths or [""]:
+            subjects.append((index, evidence_gathering.Subject(candidate.facts, path, candidate.declared_usage, named)))
+    gathered = evidence_gathering.gather([subject for _index, subject in subjects], state_dir)
+    for (index, _subject), item in zip(subjects, gathered.evidence):
+        evidence[index].append(item)
+    return evidence, unreadable
+
+
+def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
+    """Decide whether a key may be removed or overwritten.
+
+    Args:
+        confirmed: by key ID, the sealed keys that the controller has confirmed. This host's receipt must name the same
+            one: neither the vault nor the receipt is enough alone.
+
+    Raises:
+        NotArchivedRefused: the key may have encrypted data, and its archive is not confirmed.
+    """
+    is_confirmed = removal.sealed_key is not None and confirmed.get(removal.key_id) == removal.sealed_key
+    if removal.needs_archive and not is_confirmed:
+        raise NotArchivedRefused(
+            f"{removal.key}: the key {removal.key_id[:16]}... may have encrypted data ({removal.reason}), and its "
+            "archive is not confirmed, so it is neither removed nor replaced. Archive it with key_archive, or give "
+            "destroy_unarchived: true to destroy it permanently"
+        )
+    return Permit(removal.key_id)
+
+
+def remove_file(permit: Permit, facts: KeyFacts, path: str, seen: safe_files.ExistingFile | None = None) -> None:
+    """Delete a key file; with ``seen``, only if it is unchanged."""
+    _require_same_key(permit, facts.key_id)
+    safe_files.remove(path, seen)
+
+
+def replace_files(replacements: Sequence[Replacement]) -> None:
+    """Overwrite key files that are unchanged since they were read."""
+    for item in replacements:
+        _require_same_key(item.permit, item.facts.key_id)
+    safe_files.replace_all([item.new for item in replacements], [item.old for item in replacements])
+
+
+def destroy_on_token(permit: Permit, facts: KeyFacts, pair: Pair) -> None:
+    """Destroy the private and the public key object."""
+    # Not at the top: keys in files need nothing of tokens.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
+
+    _require_same_key(permit, facts.key_id)
+    key_pairs.destroy(pair)
+
+
+def _require_same_key(permit: Permit, key_id: str) -> None:
+    if permit.key_id != key_id:
+        raise AssertionError("a permit covers only the key that it was issued for")

@@ -1,0 +1,67 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The keys of a recovery agent on its own machine, from the options of _options.AGENT_KEYS."""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
+
+_NAME = "post-quantum.key"
+
+
+@contextmanager
+def opened(params: dict) -> Iterator[release.AgentKeys]:
+    """The agent's keys. Those on tokens can be used within the block only.
+
+    Raises:
+        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
+            option's name in front.
+    """
+    options = ["encryption_key", "signing_key", *(["wrapping_key"] if params["wrapping_key"] is not None else [])]
+    load = choose_post_quantum_key(params, "encryption_key")
+    with ExitStack() as stack:
+        keys = stack.enter_context(personal_keys.opened(params, options))
+        more = {"allow_file": params.get("allow_file", False), "load_post_quantum_key": load}
+        yield release.read_agent_keys(params["agent"], *keys, **more)
+
+
+def choose_post_quantum_key(params: dict, other: str) -> Callable[[], Any] | None:
+    """What loads the ML-KEM key object, once; None for an agent without such a key.
+
+    Args:
+        other: the option of another key. Where the task names none, it is the file that the role agent made beside that
+            one, with the same passphrase.
+    """
+    path, passphrase = params["post_quantum_key"], params["post_quantum_key_passphrase"]
+    if path is None and not reference.is_token(params[other]):
+        beside = os.path.join(os.path.dirname(reference.parse_path(params[other]).path), _NAME)
+        path = beside if os.path.lexists(beside) else None
+    passphrase = params[f"{other}_passphrase"] if passphrase is None else passphrase
+    load = functools.cache(functools.partial(_load_post_quantum_key, path, passphrase)) if path else None
+    return params["key_ring"].keys.setdefault("post_quantum_key", load) if params.get("key_ring") else load
+
+
+def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:
+    """The ML-KEM key object of a key file.
+
+    Raises:
+        FileError, KeyUnreadable, WrongPassphrase, MissingLibrary: with the option's name in front.
+    """
+    # Not at the top: many agents have no such key.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+
+    try:
+        return post_quantum_keys.read_file(key_files.read_content(path), passphrase)
+    except KeyopsError as error:
+        raise type(error)(f"post_quantum_key: {error}") from error

@@ -1,0 +1,35 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Parse the items of the option ``tokens``, which several modules share."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+
+#: The parts of a PKCS#11 URI that select a token.
+TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
+
+
+def read_token(item: dict) -> tuple[TokenUri, str | None]:
+    """What one item of the option ``tokens`` names, and the PIN.
+
+    Raises:
+        KeyopsError: it names no library, or an object, or the PIN is for no one token.
+    """
+    named = uri.parse(item["uri"])
+    if named.module_path is None:
+        raise OptionError("uri: name the PKCS#11 library in the URI: pkcs11:...?module-path=/path/of/library.so")
+    if named.label is not None or named.object_id is not None:
+        raise OptionError("uri: it names an object; name the token only")
+    if item["pin"] is not None and named.pin_file is not None:
+        raise OptionError("pin: is given although the URI has a pin-source; give one of them")
+    pin = session.read_pin_file(named.pin_file) if named.pin_file else item["pin"]
+    if item.get("probe") and pin is None:
+        raise OptionError("probe: it needs the user PIN; give pin, or a pin-source in the URI")
+    if pin is not None and not any(getattr(named, part) for part in TOKEN_PARTS):
+        raise OptionError("pin: it applies to a single token; name that token in the URI by token= or serial=")
+    return named, pin

@@ -1,0 +1,141 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The certificates of recovered keys, in files beside each key.
+
+- ``certificates_path`` gets all certificates that the records have, newest first. The file keeps those that it has. One
+  that holds anything else than certificates of its key is refused before anything is written.
+- ``certificate`` is the file that services read: it gets the newest certificate, unless the file exists. If it is
+  the key's own file, key_recovery.py writes both at once.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
+
+#: Everybody may read certificates. An existing file keeps its own mode.
+_MODE = 0o644
+
+
+@dataclass(frozen=True)
+class Certificates:
+    """The certificates of one key, and their files.
+
+    Attributes:
+        known: DER of those that the records have, newest first.
+        files: to be written, each with what is at its place, or None.
+    """
+
+    known: tuple[bytes, ...] = field(default=(), repr=False)
+    files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
+
+    @property
+    def digests(self) -> list[str]:
+        """SHA-256 of each, newest first."""
+        return [canonical.hash_bytes(certificate) for certificate in self.known]
+
+
+def find_missing_folder(into: dict | None) -> str:
+    """The folder that ``into`` names, when it has to be made; otherwise an empty text.
+
+    Raises:
+        OptionError: when it is no absolute path.
+    """
+    if into is None:
+        return ""
+    if not os.path.isabs(into["folder"]):
+        raise OptionError(f"into: {into['folder']!r} is not an absolute path; begin it with /")
+    folder = os.path.normpath(into["folder"])
+    return "" if os.path.isdir(folder) else folder
+
+
+def check_target(path: str, options: dict, new_folder: str) -> None:
+    """Raise FileError unless the file can be created; of a folder that is still to be made, only the owner counts."""
+    if new_folder and os.path.dirname(path) == new_folder:
+        file_owners.check_may_give(*file_owners.find_owner_ids(options["owner"], options["group"]))
+    else:
+        safe_files.check_target(path, options["owner"], options["group"])
+
+
+def gather(items: Sequence[dict], records: Mapping[str, Sequence[Record]], new_folder: str) -> dict[str, Certificates]:
+    """By key ID, what there is and what is to be written.
+
+    Args:
+        items: of ``keys``.
+        records: by key ID, the revisions that parse.
+
+    Raises:
+        OptionError: a file is named that two keys would share, or a path that is not absolute.
+        FileError: one cannot be written, or holds something else.
+    """
+    items = [{**item, "certificate": None} if key_bundles.is_wanted(item) else item for item in items]
+    places = [item[name] for item in items for name in ("certificates_path", "certificate") if item.get(name)]
+    keys = {item["key"] for item in items}
+    if len({*places, *keys}) < len(places) + len(keys):
+        raise OptionError(
+            "certificates_path, certificate: a file is named twice; every key needs its own certificate file"
+        )
+    return {item["key_id"]: _gather_for_key(item, records.get(item["key_id"], ()), new_folder) for item in items}
+
+
+def _gather_for_key(item: dict, records: Sequence[Record], new_folder: str) -> Certificates:
+    known = archived_certificates.list_of_key(records, item["key_id"])
+    for option in ("certificates_path", "certificate"):
+        if item.get(option) and not os.path.isabs(item[option]):
+            raise OptionError(f"{option}: {item[option]!r} is not an absolute path; begin it with /")
+    files = []
+    if item["certificates_path"]:
+        seen = safe_files.read_existing(item["certificates_path"])
+        existing = _read(seen, item["key_id"])
+        wanted = archived_certificates.sort_newest_first({*known, *existing})
+        if set(wanted) != set(existing):
+            files.append(_make_file(item, "certificates_path", wanted, seen, new_folder))
+    if item.get("certificate") and known and safe_files.read_existing(item["certificate"]) is None:
+        files.append(_make_file(item, "certificate", known[:1], None, new_folder))
+    return Certificates(known, tuple(files))
+
+
+def _make_file(
+    item: dict, option: str, wanted: Sequence[bytes], seen: safe_files.ExistingFile | None, new_folder: str
+) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
+    check_target(item[option], item, new_folder)
+    protection = choose_next_protection(seen, None, item["owner"], item["group"], new_mode=_MODE, widest=0o777)
+    return safe_files.NewFile(item[option], archived_certificates.as_pem(wanted), **protection, inherits=True), seen
+
+
+def _read(seen: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
+    if seen is None:
+        return ()
+    try:
+        return archived_certificates.in_file(seen.content, key_id, seen.path)
+    except FormatError as error:
+        raise FileError(f"certificates_path: {error}; it is left as it is, so name another file") from error
+
+
+def diff(certificates: Mapping[str, Certificates]) -> list[dict]:
+    """Per file that is written, whose certificates it gets."""
+    return [
+        {
+            **dict.fromkeys(("before_header", "after_header"), file.path),
+            **{"before": {"certificates_of": key_id if seen else None}, "after": {"certificates_of": key_id}},
+        }
+        for key_id, of_key in certificates.items()
+        for file, seen in of_key.files
+    ]
+
+
+def write(certificates: Mapping[str, Certificates]) -> None:
+    """Write what is to be written, each file whole and at once."""
+    wanted = [pair for of_key in certificates.values() for pair in of_key.files]
+    safe_files.replace_all([file for file, dummy in wanted], [seen for dummy, seen in wanted])

@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What this host notes of the keys that its rotations replaced: ``<state folder>/replaced/<32 hex digits>.json``.
+
+- A name says little: anybody may keep a file that is called like a predecessor. Only what is noted here, by its whole
+  key ID, is a predecessor whose time can be over.
+- Since when it has been one is noted too. The file's own times do not say it: a change of its mode moves them.
+
+A note is made before the first file changes its name. It is dropped by a later rotation, when its key is gone. A
+missing note keeps a key, and destroys none.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
+
+_FORMAT = "keyops-replaced/1"
+_FIELDS = {"key": str, "replaced": list}
+_NOTE = {"key_id": str, "since": str}
+
+
+def read(state_dir: str, path: str) -> dict[str, str]:
+    """By key ID, since when each predecessor of the key at this path has been one (UTC, as the formats write it).
+
+    Raises:
+        StateError: the file is damaged.
+    """
+    place = _find_place(state_dir, path)
+    existing = safe_files.read_existing(place)
+    if existing is None:
+        return {}
+    try:
+        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        if value["key"] != path:
+            raise FormatError("it belongs to another key")
+        for note in value["replaced"]:
+            canonical.check_fields(note, _NOTE, "a replaced key")
+            times.parse(note["since"])
+        return {check_digest(note["key_id"]): note["since"] for note in value["replaced"]}
+    except FormatError as error:
+        raise StateError(
+            f"{place} is damaged ({error}): remove it and run again; old keys that it names are kept until you remove "
+            "them"
+        ) from error
+
+
+def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> None:
+    """Note, durably, that the key at this path is replaced now; notes of keys that are gone go.
+
+    Args:
+        path: or the reference of a key on a token.
+        present: the key IDs of the predecessors that still exist, or their first 16 digits.
+    """
+    kept = {
+        old_id: since for old_id, since in read(state_dir, path).items() if old_id in present or old_id[:16] in present
+    }
+    kept[key_id] = times.write_time(times.now())
+    replaced = [{"key_id": old_id, "since": since} for old_id, since in sorted(kept.items())]
+    place = _find_place(state_dir, path)
+    safe_files.make_private_folder(os.path.dirname(place))
+    safe_files.replace(
+        safe_files.NewFile(place, canonical.dumps({"format": _FORMAT, "key": path, "replaced": replaced}))
+    )
+
+
+def _find_place(state_dir: str, path: str) -> str:
+    return os.path.join(state_dir, "replaced", names.note_name(path))

@@ -1,0 +1,343 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Rotation of keys on tokens, for key_rotation: the same steps, rows and notes as for files (key_rotation.py).
+
+Names are labels: ``mail`` is in use, ``mail.next`` is its successor, ``mail.<16 hex digits>`` a predecessor. The
+certificate and the request are files, with the same endings.
+
+- What is done is decided by key IDs, so a killed run can be done again. The successor gets its label first: for a
+  moment the label has two keys, which whoever makes keys refuses. It never has none, or another one would be made.
+- An old signing key on a token that copies objects cannot get another label. It goes when its successor has the label,
+  and only if it can have done nothing but sign. Any other old key stays, or nothing is switched.
+- A token does not say when a key was made. A key counts as made when it took its place, or else in 1970, so that an
+  order by time includes it once; the vault knows better.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+    Asked,
+    OpenToken,
+    OpenTokens,
+    named,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    predecessors,
+    rotation_certificates,
+    rotation_notes,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
+    key_pairs,
+    leftovers,
+    renaming,
+    session,
+    uri,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+
+_UNKNOWN = "1970-01-01T00:00:00Z"
+_ENCRYPTING = ("decrypt", "unwrap", "derive")
+
+
+@dataclass(frozen=True)
+class _Key:
+    """One item of ``keys`` and what exists of it; ``now`` and ``coming`` are private keys or None.
+
+    Attributes:
+        olds: keys that are labelled like predecessors.
+        begun: what is remembered.
+        problem: why the successor does not take its place yet, or None.
+    """
+
+    item: dict = field(repr=False)
+    label: str
+    token: OpenToken | None
+    now: TokenObject | None = None
+    coming: TokenObject | None = None
+    olds: tuple[TokenObject, ...] = ()
+    begun: names.Begun | None = None
+    problem: str | None = None
+
+    @property
+    def text(self) -> str:
+        """The key reference."""
+        return str(self.item["key"])
+
+    @property
+    def switched(self) -> bool:
+        """Whether the successor has its key's label already, and something is left to do."""
+        return self.begun is not None and self.now is not None and self.begun.key_id == self.now.key_id
+
+    @property
+    def state(self) -> str:
+        """As the modules tell it."""
+        if self.switched:
+            return "switched"
+        if self.coming is not None:
+            return "waiting" if self.problem else "ready"
+        return "current" if self.now else "missing"
+
+
+def run(items: Sequence[dict], task: HostTask, state_dir: str, warnings: list[str]) -> list[dict]:
+    """The rows of one step for keys on tokens; see key_rotation.py for steps and relays."""
+    asked = [_read_item(item) for item in items]
+    with OpenTokens(asked, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
+        for token in tokens.all:
+            token.survey(in_full=True)
+            _set_aside_parts(token, removes=task.step == "switch")
+        keys = []
+        for item in items:
+            with named(item["key"]):
+                keys.append(_look(item, tokens.of(item["key"]), state_dir))
+        if task.step == "look":
+            return [_make_row(key, state_dir, warnings) for key in keys]
+        if task.step == "switch":
+            for key in keys:
+                _check_may_switch(key, state_dir, task.relay["confirmed"])
+            return [_switch(key, state_dir) for key in keys]
+        return [_finish(key, state_dir, task.relay["recorded"], warnings) for key in keys]
+
+
+def _set_aside_parts(token: OpenToken, removes: bool) -> None:
+    """Parts of private keys that a killed switch has left (SoftHSM): no keys, and nothing may work with them."""
+    begins = tuple(f"{key.uri.label}." for key in token.asked)
+    parts = [half for half in token.objects if leftovers.is_part(half) and f"{half.label}.".startswith(begins)]
+    token.objects = [half for half in token.objects if half not in parts]
+    for part in parts if removes else ():
+        key_pairs.destroy_object(part)
+
+
+def _read_item(item: dict) -> Asked:
+    with named(item["key"]):
+        if item["passphrase"] is not None:
+            raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
+        parsed = reference.parse(item["key"]).uri
+        if parsed.label is None or parsed.object_id is not None:
+            raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
+        return Asked(item["key"], parsed, session.choose_pin(item.get("pin"), parsed))
+
+
+def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
+    label = str(reference.parse(item["key"]).uri.label)
+    if token is None:
+        return _Key(item, label, None)
+    begun = names.read_begun(state_dir, item["key"])
+    mine = token.private(label)
+    if begun is not None and len(mine) > 1:  # killed while the label had both
+        mine = [key for key in mine if key.key_id == begun.key_id] or mine
+    if len(mine) > 1:
+        raise KeyExists(
+            f"{len(mine)} keys on the token have the label {label!r}; give the one that is not in use another label. "
+            "Destroy it only if it is archived or only signs: it may be the only copy"
+        )
+    now, coming = next(iter(mine), None), next(iter(token.private(names.next_of(label))), None)
+    if coming is not None and now is not None and coming.key_id == now.key_id:
+        coming = None  # the rest of a switch
+    olds = tuple(
+        key
+        for key in token.objects
+        if key.kind == "private_key" and key.key_id and key.label == names.old_of(label, key.key_id)
+    )
+    found_problem = _find_problem(item, token, now, coming, state_dir)
+    return _Key(item, label, token, now, coming, olds, begun, found_problem)
+
+
+def _find_problem(
+    item: dict, token: OpenToken, now: TokenObject | None, coming: TokenObject | None, state_dir: str
+) -> str | None:
+    if coming is None:
+        return None
+    problem = rotation_certificates.find_problem(item) or renaming.find_obstacle(coming, token.copies)
+    if problem or now is None:
+        return problem
+    obstacle = renaming.find_obstacle(now, token.copies)
+    if obstacle is None or not _only_signs(now):
+        return obstacle
+    removal = _inspect_replaced(item, now, state_dir)
+    if not removal.needs_archive:
+        return None
+    return (
+        f"the old key cannot be relabelled, so the switch would destroy its only copy, and it may have encrypted data "
+        f"({removal.reason}). Set destroy_unarchived: true to lose it permanently"
+    )
+
+
+def _inspect_replaced(item: dict, old: TokenObject, state_dir: str) -> key_removal.Removal:
+    """Evaluate the destruction of a key at the switch, where it cannot be kept for a retention period."""
+    removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
+    return replace(removal, is_waived=item["destroy_unarchived"])
+
+
+def _is_signing_key(item: dict, old: TokenObject, state_dir: str) -> bool:
+    """Return whether neither the token nor any other evidence lets the key have encrypted data."""
+    removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
+    return _only_signs(old) and removal.reason is None
+
+
+def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
+    permit = key_removal.authorize(removal, confirmed={})
+    key_removal.destroy_on_token(permit, token_facts.facts_of(pair.private), pair)
+
+
+def _only_signs(key: TokenObject) -> bool:
+    """Whether the token says that the key signs and does nothing else, and lets nobody change that."""
+    sealed = key.attributes.get("modifiable") is False
+    return sealed and bool(key.attributes.get("sign")) and not any(key.attributes.get(use, True) for use in _ENCRYPTING)
+
+
+def _may_encrypt(key: TokenObject) -> bool:
+    return not token_facts.may_sign(key.attributes)
+
+
+def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
+    now = token_facts.facts_of(key.now) if key.now else None
+    coming = token_facts.facts_of(key.coming) if key.coming else None
+    receipt = _receipts.read_receipt(state_dir, coming.key_id) if coming else None
+    noted = rotation_notes.read(state_dir, key.text)
+    bound = now.bound_usage if now and now.bound_usage in NONSIGNING else None
+    return {
+        **{"key": key.text, "next": uri.rename(key.text, names.next_of(key.label)), "state": key.state},
+        **{"problem": key.problem, "archived": predecessors.read_sealed_key(now, state_dir)},
+        **{"key_id": now.key_id if now else None, "algorithm": now.algorithm if now else None},
+        "usage": bound or key.item["usage"],
+        "modified": max(noted.values(), default=_UNKNOWN) if now else None,
+        **rotation_certificates.describe_current(key.item, now.key_id if now else None, state_dir),
+        "foreign": False,
+        "begun": key.begun is not None,
+        "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
+        "next_key_id": coming.key_id if coming else None,
+        "next_archived": receipt.sealed_key if receipt else None,
+        "needs_archive": bool(key.coming and key.item["archive"] and _may_encrypt(key.coming)),
+        "old": [_make_old_row(key, old, noted, state_dir, warnings) for old in key.olds],
+    }
+
+
+def _make_old_row(key: _Key, old: TokenObject, noted: dict[str, str], state_dir: str, warnings: list[str]) -> dict:
+    facts = token_facts.facts_of(old)
+    text = uri.rename(key.text, old.label)
+    if facts.key_id not in noted:
+        warnings.append(
+            f"{text}: this host has no record that a rotation replaced it, so it is kept. {predecessors.HOW_TO_REMOVE}"
+        )
+    return {
+        "key": text,
+        "key_id": facts.key_id,
+        "replaced": noted.get(facts.key_id),
+        "signs": _is_signing_key(key.item, old, state_dir),
+        "archived": predecessors.read_sealed_key(facts, state_dir),
+        "modified": _UNKNOWN,
+    }
+
+
+def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
+    if key.switched or key.coming is None or key.problem:
+        return
+    if key.now is None:
+        raise KeyExists(
+            f"{key.text}: a successor exists, but there is no key to replace; generate one with private_key"
+        )
+    token_halves.prove(key.coming)
+    if _may_encrypt(key.coming) and key.item["archive"]:
+        key_id = str(key.coming.key_id)
+        receipt = _receipts.read_receipt(state_dir, key_id)
+        if receipt is None or confirmed.get(key_id) != receipt.sealed_key:
+            raise NotArchivedRefused(
+                f"{key.text}: the new key {key_id[:16]}... is not activated until its archive is confirmed; archive "
+                "it with key_archive, or set archive: false"
+            )
+
+
+def _switch(key: _Key, state_dir: str) -> dict:
+    begun = key.begun
+    if not key.switched:
+        if key.token is None or key.now is None or key.coming is None or key.problem:
+            return _make_row_of_switch(key, key.state, False)
+        begun = names.Begun(key.text, str(key.coming.key_id), str(key.now.key_id))
+        rotation_certificates.convert_next(key.item, begun.key_id)
+        rotation_notes.add(state_dir, key.text, begun.old_key_id, {str(old.key_id) for old in key.olds})
+        names.write_begun(state_dir, begun)
+        names.keep_public(key.item, begun.old_key_id)
+    if begun is None or key.token is None:
+        raise AssertionError("a key that is switched has begun, on a token")
+    with named(key.text):
+        _give_label(key, key.token, begun.key_id, names.next_of(key.label), key.label, state_dir)
+        _give_label(key, key.token, begun.old_key_id, key.label, names.old_of(key.label, begun.old_key_id), state_dir)
+    if key.coming is None or not key.switched:
+        names.move_public(key.item)
+    return _make_row_of_switch(key, "switched", True, begun)
+
+
+def _give_label(key: _Key, token: OpenToken, key_id: str, before: str, after: str, state_dir: str) -> None:
+    """Nothing where the key has its label; what a killed run left beside it goes."""
+    pairs = {label: _find_pair(token, key_id, label) for label in (before, after)}
+    pair = pairs[before]
+    for label in (before, after):
+        _remove_lone_half(token, key_id, label)
+    if pair is None:
+        return
+    if pairs[after] is not None:
+        key_pairs.destroy(pair)  # the same key stays under its new label
+    elif renaming.find_obstacle(pair.private, token.copies) is None:
+        facts = token_facts.facts_of(pair.private)
+        wanted = renaming.Named(pair, str(facts.bound_usage), facts.algorithm, after, token_halves.prove)
+        renaming.rename(token.session, token.facts.label, token.copies, wanted)
+    elif _only_signs(pair.private):
+        _destroy(_inspect_replaced(key.item, pair.private, state_dir), pair)
+    token.survey(in_full=True)
+
+
+def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
+    """Remove a public key that a killed run has written, wholly or in part, or left of a destroyed pair."""
+    for half in token.objects if _find_pair(token, key_id, label) is None else ():
+        is_own = half.key_id == key_id or (half.key_id is None and half.object_id == key_id[:40])
+        if half.kind == "public_key" and half.label == label and is_own:
+            key_pairs.destroy_object(half)
+            token.objects = [other for other in token.objects if other is not half]
+
+
+def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
+    halves = {half.kind: half for half in token.objects if (half.label, half.key_id) == (label, key_id)}
+    return Pair(halves["private_key"], halves.get("public_key")) if "private_key" in halves else None
+
+
+def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:
+    old = names.old_of(key.label, begun.old_key_id) if begun else ""
+    kept = begun is not None and key.token is not None and _find_pair(key.token, begun.old_key_id, old) is not None
+    return {
+        **{"key": key.text, "state": state, "changed": changed, "problem": key.problem},
+        "certificate": key.item["certificate"],
+        "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
+        "old_key_id": begun.old_key_id if begun else None,
+        "old": uri.rename(key.text, old) if kept else None,
+    }
+
+
+def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> dict:
+    """The services know: an old key that did nothing but sign goes."""
+    if key.begun is None or key.token is None or not key.switched:
+        return _make_row_of_switch(key, key.state, False)
+    old_id = key.begun.old_key_id
+    _remove_lone_half(key.token, old_id, names.old_of(key.label, old_id))
+    pair = _find_pair(key.token, old_id, names.old_of(key.label, old_id))
+    if pair is not None and not _may_encrypt(pair.private):
+        if old_id not in recorded and _is_signing_key(key.item, pair.private, state_dir):
+            _destroy(_inspect_replaced(key.item, pair.private, state_dir), pair)
+            key.token.survey(in_full=True)
+        else:
+            warnings.append(f"{key.text}: the old key {old_id[:16]}... is kept, because it may have encrypted data")
+    names.forget(state_dir, key.text)
+    return _make_row_of_switch(key, "current", True, key.begun)

@@ -1,0 +1,136 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A recovery agent's ML-KEM key and its certificate, signed with the agent's signing key.
+
+The key cannot sign, so it has no certificate request: the certificate is made from its public half. An existing key or
+certificate is kept, whoever made it; a team with its own CA puts its certificate there.
+"""
+
+from __future__ import annotations
+
+import datetime
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyopsError,
+    MissingLibrary,
+    OptionError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    KEY_FILE_LIMIT,
+    check_new_passphrase,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
+    agent_certificate,
+    post_quantum_keys,
+    post_quantum_layer,
+)
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    params = task.params
+    check_new_passphrase(params["passphrase"])
+    if not 1 <= params["days"] <= 36500:
+        raise OptionError("days: it must be 1 to 36500")
+    existing = safe_files.read_key_file(params["key"], KEY_FILE_LIMIT)
+    certificate = safe_files.read_existing(params["certificate"], KEY_FILE_LIMIT)
+    made = [path for path, file in ((params["key"], existing), (params["certificate"], certificate)) if file is None]
+    rows = [{"path": params[name], "changed": params[name] in made} for name in ("key", "certificate")]
+    rows[1]["certificate"] = _read_kept(params["certificate"], certificate.content) if certificate else None
+    if certificate and not existing:
+        raise OptionError(
+            f"certificate: {params['certificate']} exists without its key, {params['key']}. Restore the key. If it is "
+            "lost, generate all keys again in another directory, and have the agent replaced "
+            "(docs/reference/agents.md)"
+        )
+    new: list[safe_files.NewFile] = []
+    try:
+        key = _read_key(existing.content, params) if existing else post_quantum_keys.make(params["algorithm"])
+        if not existing:
+            _mistaken_secrets.refuse_new("passphrase", params["passphrase"])
+            new.append(safe_files.NewFile(params["key"], _serialize(key, params["passphrase"]), 0o600))
+        if certificate:
+            _require_same_key(certificate.content, key)
+        elif not task.check_mode:
+            new.append(safe_files.NewFile(params["certificate"], _certify(params, key), 0o644))
+    except MissingLibrary as error:
+        if params["required"]:
+            raise
+        if certificate:  # it is handed over as it is
+            return FlowResult(False, rows, warnings=[f"the post-quantum key was not checked: {error}"])
+        return FlowResult(False, [], warnings=[f"the agent has no post-quantum key: {error}"])
+    if new and not task.check_mode:
+        safe_files.write_new(new)
+        if not certificate:
+            rows[1]["certificate"] = new[-1].content.decode("ascii")
+    return FlowResult(bool(made), rows)
+
+
+def _read_kept(path: str, content: bytes) -> str:
+    """PEM of the certificate alone, since a CA's file may hold more; raises OptionError if it has expired."""
+    encoded = agent_certificate.read_certificate(content, "certificate", None, loads_key=False)
+    certificate = x509.load_der_x509_certificate(encoded)
+    agent_certificate.require_unexpired({path: certificate}, times.now())
+    return certificate.public_bytes(serialization.Encoding.PEM).decode("ascii")
+
+
+def _read_key(content: bytes, params: dict) -> Any:
+    try:
+        return post_quantum_keys.read_file(content, params["passphrase"])
+    except KeyopsError as error:
+        raise type(error)(f"key: {params['key']}: {error}") from error
+
+
+def _serialize(key: Any, passphrase: str | None) -> bytes:
+    return key_file.serialize_pkcs8(post_quantum_keys.dump(key), passphrase)
+
+
+def _require_same_key(content: bytes, key: Any) -> None:
+    """Raise OptionError unless the certificate is for the key."""
+    certificate = agent_certificate.read_certificate(content, "certificate", None, loads_key=False)
+    try:
+        recipient = post_quantum_layer.read_recipient(certificate)
+    except FormatError as error:
+        raise OptionError(f"certificate: {error}") from error
+    if recipient.public_key != post_quantum_keys.encode_public_key(key):
+        raise OptionError(
+            "certificate: it is for another key than the one in the key file; if the key is new, move the old "
+            "certificate away"
+        )
+
+
+def _certify(params: dict, key: Any) -> bytes:
+    """PEM of a certificate that allows keyEncipherment and nothing else."""
+    signing = agent_certificate.read_certificate(
+        safe_files.read_file(params["signing_certificate"], KEY_FILE_LIMIT), "signing_certificate", None
+    )
+    issuer = x509.load_der_x509_certificate(signing)
+    name = issuer.subject
+    now = times.now()
+    builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
+    # An hour back: the clocks of agents and hosts differ.
+    builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
+    builder = builder.not_valid_after(now + datetime.timedelta(days=params["days"]))
+    builder = builder.add_extension(x509.BasicConstraints(False, None), critical=True)
+    usage = x509.KeyUsage(False, False, True, False, False, False, False, False, False)
+    builder = builder.add_extension(usage, critical=True)
+    builder = builder.add_extension(certificate_signature.identify_issuer(issuer.public_key(), issuer), critical=False)
+    with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
+        return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

@@ -1,0 +1,291 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Request certificates: one PKCS#10 file per key.
+
+1. Read every key and check its usage, its receipt and all options; nothing is changed before that is done for all.
+2. Keep a request that says what is asked for and verifies; sign anew where it does not.
+3. Write: each file whole or not at all. Only a request is ever replaced; anything else in its place is an error.
+
+The request of a nonsigning key on a token was made with the key (kept_requests.py), and is handed out here.
+A nonsigning key is certified only when this host's receipt shows that it is archived: otherwise messages would be
+encrypted to a key that can still be lost. Step ``ask``, for a controller with a vault: when such keys are to be
+certified, nothing is changed, and the relay is ``{"unconfirmed": [{"key", "key_id", "sealed_key"}]}`` by the receipts.
+Archives that the vault has just confirmed come in the relay ``{"confirmed": {key ID: sealed key}}``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import requested_keys as keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FormatError,
+    KeyopsError,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
+
+#: A request with thousands of names has less.
+_LIMIT = 1024 * 1024
+#: Of a new file that no mode is named for, and the widest: whoever can write a request can have another key certified
+#: under this name.
+_MODE = 0o644
+#: The same two for a request with a challenge password.
+_SECRET_MODE, _WIDEST_SECRET_MODE = 0o600, 0o640
+
+
+@dataclass(frozen=True)
+class _Planned:
+    """One item of ``keys``, checked.
+
+    Attributes:
+        item: the options.
+        path, mode: of the request's file; without a mode, an existing file keeps its own.
+        key: a PrivateKey, or a TokenKey; None when there is none yet, in check mode.
+        usage, content: None as well.
+        existing: the request's file, or None.
+        before: what the existing request says, or None.
+        warning: for the user, or None.
+        statement: what signs the request of a key that cannot sign, or None.
+    """
+
+    item: dict = field(repr=False)
+    path: str
+    mode: int | None
+    key: Any = None
+    usage: str | None = None
+    content: request_profiles.Content | None = None
+    existing: safe_files.ExistingFile | None = field(default=None, repr=False)
+    before: request_profiles.Content | None = None
+    warning: str | None = None
+    statement: Any = field(default=None, repr=False)
+
+    @property
+    def rewrites(self) -> bool:
+        """Whether the request is signed anew."""
+        return self.content is None or self.before != self.content
+
+    @property
+    def adjusts(self) -> bool:
+        """Whether an existing request gets another mode or owner."""
+        if self.rewrites or self.existing is None:
+            return False
+        return safe_files.needs_attributes(self.existing, self.mode, self.item["owner"], self.item["group"])
+
+    @property
+    def protection(self) -> dict:
+        """Mode, owner and group of the file that is written; what is not named is as in the one that it replaces."""
+        return choose_next_protection(self.existing, self.mode, self.item["owner"], self.item["group"], _MODE, _MODE)
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    _check_paths(task.params["keys"])
+    with contextlib.ExitStack() as stack:
+        opened = _open_tokens(task, state_dir, stack)
+        planned = [_plan(item, state_dir, task.check_mode, opened) for item in task.params["keys"]]  # 1
+        unconfirmed = _list_unconfirmed(planned, state_dir, task.relay) if task.step == "ask" else []
+        if unconfirmed:
+            return FlowResult(False, [], relay={"unconfirmed": unconfirmed})
+        return _request(task, planned)
+
+
+def _open_tokens(task: HostTask, state_dir: str, stack: contextlib.ExitStack) -> Any:
+    """The keys on tokens, open until the end of the task; None without any."""
+    named = [plan for item in task.params["keys"] for plan in (item, item.get("possession")) if plan is not None]
+    items = [plan for plan in named if reference.is_token(plan["key"])]
+    for plan in named:
+        if plan.get("pin") is not None and plan not in items:
+            raise OptionError(f"{plan['key']}: pin: a key file has a passphrase, not a PIN: give passphrase")
+    if not items:
+        return None
+    # Not at the top: keys in files need nothing of tokens.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.requests_by_tokens import TokenKeys
+
+    return stack.enter_context(TokenKeys(items, state_dir, task.check_mode))
+
+
+def _list_unconfirmed(planned: Sequence[_Planned], state_dir: str, relay: Any) -> list[dict]:
+    """The nonsigning keys that are to be certified on the strength of their receipts, and that nobody has confirmed."""
+    confirmed = relay["confirmed"] if relay else {}
+    asked = []
+    for plan in planned:
+        if plan.key is None or not plan.rewrites or plan.usage in usages.SIGNING or not plan.item["require_receipt"]:
+            continue
+        key_id = plan.key.facts.key_id
+        receipt = _receipts.read_receipt(state_dir, key_id)
+        # In check mode it may be missing, and the plan has a warning.
+        if receipt is not None and confirmed.get(key_id) != receipt.sealed_key:
+            asked.append({"key": plan.item["key"], "key_id": key_id, "sealed_key": receipt.sealed_key})
+    return asked
+
+
+def _request(task: HostTask, planned: Sequence[_Planned]) -> FlowResult:
+    changed = [plan.rewrites or plan.adjusts for plan in planned]
+    written: dict[str, bytes] = {}
+    if not task.check_mode:
+        written = _carry_out(planned)
+    return FlowResult(
+        any(changed),
+        [_make_row(plan, is_changed, written.get(plan.path)) for plan, is_changed in zip(planned, changed)],
+        diff=[_compare(plan) for plan, is_changed in zip(planned, changed) if is_changed],
+        warnings=[plan.warning for plan in planned if plan.warning],
+    )
+
+
+def _check_paths(items: Sequence[dict]) -> None:
+    """Raise OptionError unless every request has an absolute path of its own, which is no key's."""
+    files = [item["key"] for item in items if not reference.is_token(item["key"])]
+    taken = {os.path.realpath(reference.parse_path(key).path): "is a key file" for key in files}
+    for item in items:
+        if not os.path.isabs(item["path"]):
+            raise OptionError(f"path: {item['path']!r} is not an absolute path")
+        place = os.path.realpath(item["path"])
+        if place in taken:
+            raise OptionError(f"path: {item['path']} {taken[place]}; give each CSR a file of its own")
+        taken[place] = "is named twice"
+
+
+def _plan(item: dict, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+    try:
+        return _plan_readable(item, state_dir, check_mode, tokens)
+    except KeyopsError as error:
+        raise type(error)(f"{item['key']}: {error}") from error
+
+
+def _plan_readable(item: dict, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+    place = {"item": item, "path": os.path.normpath(item["path"]), "mode": _read_mode(item["mode"])}
+    key = keys.read_key(item, check_mode, tokens)
+    if key is None:
+        request_profiles.names(item)
+        return _Planned(**place)
+    usage = keys.usage_of(item, key)
+    warning = keys.check_archived(item, key, usage, state_dir, check_mode)
+    statement = keys.statement_of(item, key, tokens)
+    content = keys.content_of(item, key, usage, statement)
+    existing, before = _read_existing(place["path"], statement.read if statement else request_profiles.read)
+    if before != content:
+        safe_files.check_target(place["path"], item["owner"], item["group"])
+    if content.challenge_password:
+        place["mode"] = _choose_secret_mode(_read_mode(item["mode"]), existing)
+    more = {"content": content, "existing": existing, "before": before, "statement": statement}
+    return _Planned(**place, key=key, usage=usage, warning=warning, **more)
+
+
+def _read_mode(text: str | None) -> int | None:
+    if text is None:
+        return None
+    try:
+        mode = int(text, 8)
+    except ValueError as error:
+        raise OptionError("mode: is not octal; write it in quotes, like '0644'") from error
+    if mode & ~_MODE or not mode & 0o400:
+        raise OptionError(
+            "mode: a CSR must be readable by its owner and not writable by anyone else; use '0644' or '0640'"
+        )
+    return mode
+
+
+def _choose_secret_mode(mode: int | None, existing: safe_files.ExistingFile | None) -> int:
+    if mode is not None and mode & ~_WIDEST_SECRET_MODE:
+        raise OptionError("mode: everybody could read the challenge password in the CSR; use '0600' or '0640'")
+    return mode or (existing.mode if existing and not existing.mode & ~_WIDEST_SECRET_MODE else _SECRET_MODE)
+
+
+def _read_existing(
+    path: str, read: Callable[[bytes], request_profiles.Content | None]
+) -> tuple[safe_files.ExistingFile | None, request_profiles.Content | None]:
+    existing = safe_files.read_existing(path, _LIMIT)
+    if existing is None:
+        return None, None
+    try:
+        return existing, read(existing.content)
+    except FormatError as error:
+        raise FileError(
+            f"{path}: {error}; it is not overwritten, and may be the only copy of a key. Give another path"
+        ) from error
+
+
+def _carry_out(planned: Sequence[_Planned]) -> dict[str, bytes]:
+    """Sign, then write; the contents that were written by path."""
+    signed = [plan for plan in planned if plan.rewrites]
+    contents = [_sign(plan) for plan in signed]  # 2
+    files = [
+        safe_files.NewFile(plan.path, content, **plan.protection, inherits=True)
+        for plan, content in zip(signed, contents)
+    ]
+    if files:
+        safe_files.replace_all(files, [plan.existing for plan in signed])  # 3
+    for plan in planned:
+        if plan.adjusts and plan.existing is not None:
+            safe_files.set_attributes(plan.existing, plan.mode, plan.item["owner"], plan.item["group"])
+    return {plan.path: content for plan, content in zip(signed, contents)}
+
+
+def _sign(plan: _Planned) -> bytes:
+    if plan.key is None or plan.content is None:
+        raise AssertionError("only items that are signed come here")
+    if plan.statement is not None:
+        return bytes(plan.statement.write(plan.content, plan.key.facts.public_key))
+    if not isinstance(plan.key, PrivateKey):
+        return bytes(plan.key.request(plan.content))
+    content, facts, key = plan.content, plan.key.facts, key_file.check_fully(plan.key)
+    if not content.challenge_password:
+        return request_profiles.write(content, key)
+    # cryptography has no public way to choose the string type of an attribute. Not at the top: few CSRs have one.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, possession_statement
+
+    signer = possession_statement.signer_of(key)
+    return foreign_request.write(
+        content, facts.public_key, facts.algorithm, lambda info: signer.sign(info, content.signature_hash)
+    )
+
+
+def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> dict:
+    kept = plan.existing.content if plan.existing and not plan.rewrites else None
+    request = None if plan.content and plan.content.challenge_password else written or kept
+    facts = plan.content.facts() if plan.content else {}
+    return {
+        **{"key": plan.item["key"], "path": plan.path, "usage": plan.usage or plan.item["usage"], "changed": changed},
+        "algorithm": plan.key.facts.algorithm if plan.key else None,
+        **{name: facts.get(name) for name in ("key_id", "subject", "subject_alt_name", "key_usage")},
+        **{name: facts.get(name) for name in ("extended_key_usage", "certificate_authority", "extensions")},
+        "request": request.decode("ascii", "replace") if request else None,
+    }
+
+
+def _compare(plan: _Planned) -> dict:
+    after = plan.content.facts() if plan.content else {"key_id": "of a key that is not generated yet"}
+    before = plan.before.facts() if plan.before else {}
+    if plan.existing:
+        before = {
+            **before,
+            "mode": f"{plan.existing.mode:04o}",
+            "owner": plan.existing.owner,
+            "group": plan.existing.group,
+        }
+    owner, group = plan.item["owner"], plan.item["group"]
+    mode = plan.protection["mode"] if plan.rewrites or plan.existing is None else plan.mode or plan.existing.mode
+    after = {
+        **after,
+        "mode": f"{mode:04o}",
+        "owner": before.get("owner") if owner is None else owner,
+        "group": before.get("group") if group is None else group,
+    }
+    after = {name: value for name, value in after.items() if value is not None}
+    return {"before_header": plan.path, "after_header": plan.path, "before": before, "after": after}

@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decrypt messages, mailboxes and files with the keys of their owner.
+
+1. The options are checked before a key is opened; nothing that is written lies in what is read, or in one another.
+2. One run at a time works on the same outputs: one whose controller is gone may still be at work.
+3. A source whose output is as an earlier run left it is done: no key is needed for it (``earlier_outcomes``).
+4. Sources that cannot be read are an error. Then the keys are opened (``decryption_keys``), in memory or on a token.
+5. Every source is decrypted by what knows its kind. What cannot be decrypted is an item with its reason, and the rest
+   comes out; sources are only read.
+6. Outputs appear whole, with mode 0600. A file that was not made here from this source is never
+   replaced. What is known of a source is kept before its output gets its name: a kill between the two costs the work,
+   and no more.
+7. The report is put together from what is kept, so it is complete whichever run did the work; it replaces nothing but
+   an earlier one.
+
+In check mode everything is decrypted, too, and nothing is written: so it tells what can be opened.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_places
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import Work
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+
+#: Seconds to wait for another run. It may take hours, so whoever waits gets an error instead.
+PATIENCE = 60.0
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    places = data_places.read(task.params)  # 1
+    if task.check_mode or task.step in ("close", "layer_key"):  # nothing is written, or one file is removed
+        return _run(task, places)
+    with file_locks.hold(places.state_dir, _list_outputs(task, places), PATIENCE, _explain_blocked, "data-"):  # 2
+        return _run(task, places)
+
+
+def _run(task: HostTask, places: data_places.Places) -> FlowResult:
+    if places.folder is not None:
+        # Not at the top: who decrypts with keys at hand gets none of the code that opens archived ones.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import recovery_case
+
+        return recovery_case.run(task, places)
+    work = Work(task, places)
+    if work.is_done():  # 3
+        return work.result()
+    if not task.params["keys"]:
+        raise OptionError("keys: name the keys to decrypt with, or a request_id with vault and seal")
+    work.look()
+    # Not at the top: who has keys from a request needs nothing of key files and tokens.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
+
+    with decryption_keys.opened(task.params["keys"], lock_folder(places.state_dir, task.check_mode)) as keys:  # 4
+        work.decrypt(keys)
+        return work.result()
+
+
+def _list_outputs(task: HostTask, places: data_places.Places) -> list[str]:
+    if places.folder is not None:
+        request_id = task.params["request_id"]
+        return [f"directory {places.folder}", *([f"request {request_id}"] if request_id else [])]
+    return ["\0".join(sorted(source.dest for source in places.sources))]
+
+
+def _explain_blocked(dummy: str, holder: str) -> StateError:
+    return StateError(
+        f"another run is working on the same data ({holder}; its controller may be gone). Wait for it to finish, or "
+        "stop it, and run again"
+    )

@@ -1,0 +1,104 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An agent approves a decision about archived keys: on its own machine. No share leaves it.
+
+1. The decision has the ID that the agent got out of band, its requester signed it, and its time is not over.
+2. The requester is not this agent.
+3. The approval is signed for this decision, purpose and agent.
+
+Step ``check``, for the purpose ``protect``, comes before: the agent's ML-KEM key takes the post-quantum layer off each
+of its shares, and inside is the share that the record names. So the one without the layer can go.
+
+Step ``decrypt``, for the purpose ``retire_revision``, also comes before: the agent decrypts each of their new shares.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AgentUnknown,
+    OptionError,
+    RequesterApproves,
+    ShareMismatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent, personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
+    key_id_of_certificate,
+    key_id_of_private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proof import open_own_shares
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring.
+
+    Relay in: ``{"envelope", "agents": {agent ID: signer ID}, "approvals": {agent ID: [base64]}}``: the agent as the
+    records of the targets name it; out: ``{"approvals": {agent ID: base64}}``.
+    """
+    if task.step == "check":
+        return _check_layers(task)
+    if task.step == "decrypt":
+        return _decrypt_new_shares(task)
+    params, relay = task.params, task.relay
+    decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
+    decision_statement.require_open(decision)
+    with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
+        signer = key_id_of_private_key(signing_key)
+        if key_id_of_certificate(decision.requester_certificate) == signer:  # 2
+            raise RequesterApproves(f"agent {params['agent']!r} requested this decision and cannot approve it")
+        own = [agent_id for agent_id, signer_id in relay["agents"].items() if signer_id == signer]
+        if not own:
+            raise AgentUnknown(f"no record of these keys names an agent {params['agent']!r} with this signing key")
+        now = times.write_time(times.now())
+        signed = {
+            agent_id: DecisionApproval(params["decision_id"], decision.purpose, agent_id, now).sign(signing_key)
+            for agent_id in own
+            if not relay["approvals"].get(agent_id)
+        }  # 3
+    encoded = {agent_id: canonical.encode(envelope) for agent_id, envelope in signed.items()}
+    return FlowResult(bool(signed), [], relay={"approvals": encoded})
+
+
+def _check_layers(task: HostTask) -> FlowResult:
+    """Relay in: ``{"shares": {digest: base64}}``, the agent's shares with their layer.
+
+    Raises:
+        OptionError: the agent has no ML-KEM key here.
+        OpenError: a layer does not come off, or has something else inside.
+    """
+    load = keys_of_agent.choose_post_quantum_key(task.params, "signing_key")
+    if load is None:
+        raise OptionError(
+            "post_quantum_key: is missing; this decision concerns shares with a post-quantum layer that only this "
+            "key can decrypt. Give its path; if it is lost, have the agent replaced (docs/reference/agents.md)"
+        )
+    key = load()
+    for digest, text in task.relay["shares"].items():
+        post_quantum_layer_open.remove_layer(canonical.decode(text), key, digest)
+    return FlowResult(False, [])
+
+
+def _decrypt_new_shares(task: HostTask) -> FlowResult:
+    """Relay in: ``{"keys": {key ID: {"records", "shares"}}}``, as for agent_proof; out: ``{"agent_id"}``.
+
+    Raises:
+        OptionError: the task names no encryption key.
+        ShareMismatch: a share cannot be decrypted, or does not match its record.
+    """
+    if task.params["encryption_key"] is None:
+        raise OptionError("encryption_key: is missing; this decision requires you to decrypt your new shares first")
+    with keys_of_agent.opened(task.params) as keys:
+        rows = [row for key_id, relayed in task.relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
+    failed = [row for row in rows if row["problem"]]
+    if failed:
+        raise ShareMismatch(
+            f"{len(failed)} of your new shares cannot be decrypted, so nothing was signed. The first is of the key "
+            f"{failed[0]['key_id'][:16]}...: {failed[0]['problem']}. Tell the officer"
+        )
+    return FlowResult(False, rows, relay={"agent_id": keys.agent_id})

@@ -1,0 +1,122 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""One agent lifts the freezes of a key, on its own machine. Nothing is opened and nothing is released.
+
+1. The freezes are exactly those whose ID the agent was told: neither one more nor one less.
+2. A revision of the key's record names this agent with the signing key that it has here.
+3. The lift is signed for this key, these freezes and this agent.
+"""
+
+from __future__ import annotations
+
+import contextlib
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AgentUnknown,
+    ApprovalMismatch,
+    FormatError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, freeze, names, record, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
+    key_id_of_certificate,
+    key_id_of_private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head, check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring.
+
+    Relay in: ``{"freezes": [base64], "records": [base64], "lifts": {agent ID: [base64]}, "head": {"number",
+    "digest"}}``; out: ``{"lifts": {agent ID: base64}}``, the newest revision's agent ID first.
+    """
+    params, relay = task.params, task.relay
+    key_id, freeze_id = params["key_id"], params["freeze_id"]
+    check_reason(params["reason"])
+    contents = [canonical.decode(text) for text in relay["freezes"]]
+    _require_expected_freezes(key_id, freeze_id, contents)  # 1
+    records = _read_records(relay["records"], key_id)
+    lifts_by_agent = {
+        agent_id: [canonical.decode(text) for text in texts] for agent_id, texts in relay["lifts"].items()
+    }
+    poll = lifts.make_poll(key_id, freeze_id, lifts_by_agent)
+    with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
+        mine = _find_agent(records, params["agent"], key_id_of_private_key(signing_key))  # 2
+        missing = [agent for agent in mine.values() if not has_voted(agent, poll)]
+        signed = {agent.agent_id: _sign(params, agent.agent_id, relay["head"], signing_key) for agent in missing}  # 3
+    row = {
+        **{"key_id": key_id, "freeze_id": freeze_id, "agent": params["agent"], "changed": bool(signed)},
+        "freezes": [_freeze_row(freeze.parse(key_id, number, content)) for number, content in enumerate(contents, 1)],
+        **_describe_key(records),
+    }
+    encoded = {agent_id: canonical.encode(envelope) for agent_id, envelope in signed.items()}
+    return FlowResult(bool(signed), [row], relay={"lifts": encoded})
+
+
+def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
+    current_id = freeze.freeze_id(key_id, contents)
+    if current_id != freeze_id:
+        raise ApprovalMismatch(
+            f"the freezes of key {key_id[:16]}... have the ID {current_id}, not {freeze_id}: a freeze was added, or "
+            "the ID is wrong. Review them with key_archive_info before you unfreeze the key"
+        )
+
+
+def _read_records(texts: list[str], key_id: str) -> list[record.Record]:
+    """The sound revisions of this key; key_archive_info reports what is wrong with others."""
+    records = []
+    for text in texts:
+        with contextlib.suppress(FormatError):
+            records.append(revisions.read(canonical.decode(text), key_id))
+    return records
+
+
+def _find_agent(records: list[record.Record], name: str, signer: str) -> dict[str, record.RecordedAgent]:
+    """By agent ID; an agent whose encryption key was renewed has more than one."""
+    mine = {
+        agent.agent_id: agent
+        for revision in reversed(records)
+        for group in revision.groups
+        for agent in group.agents
+        if agent.name == name and key_id_of_certificate(agent.signing_certificate) == signer
+    }
+    if not mine:
+        raise AgentUnknown(f"no record of the key names the agent {name!r} with this signing key")
+    return mine
+
+
+def _sign(params: dict, agent_id: str, head: dict, signing_key: object) -> bytes:
+    lift = lifts.Lift(
+        key_id=params["key_id"],
+        freeze_id=params["freeze_id"],
+        agent_id=agent_id,
+        reason=params["reason"],
+        created=times.write_time(times.now()),
+        log_head=Head(**head),
+    )
+    return lift.sign(signing_key)
+
+
+def _freeze_row(entry: freeze.Freeze) -> dict:
+    """Whoever freezes writes these texts, so they are made fit to be shown."""
+    return {
+        **{"number": entry.number, "reason": names.show(entry.reason), "created": entry.created},
+        "evidence": [names.show(text) for text in entry.evidence],
+    }
+
+
+def _describe_key(records: list[record.Record]) -> dict:
+    """What the records say of the key; nothing vouches for it."""
+    places = {(names.show(revision.host), names.show(revision.place)): None for revision in records}
+    return {
+        "key_owners": sorted({names.show(revision.key_owner) for revision in records}),
+        "usages": sorted({revision.usage for revision in records}),
+        "places": [{"host": host, "place": place} for host, place in places],
+    }

@@ -1,0 +1,45 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Removes the state directory of a host whose keys are gone. Only files with our own names are removed."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+
+_DIRECTORIES = (
+    "certificate_requests certificates data exports locks probes receipts refused replaced requests rotations served"
+)
+_OWN = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
+_REQUESTER = ("requester.key", "requester.pem")
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    if task.step == "check_vault":  # _vault_match.py has done all that this step is for
+        return FlowResult(False, [])
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    directories = [path for name in _DIRECTORIES.split() if os.path.isdir(path := os.path.join(state_dir, name))]
+    files = [os.path.join(path, name) for path in directories for name in os.listdir(path) if _OWN.fullmatch(name)]
+    files += [path for name in _REQUESTER if os.path.lexists(path := os.path.join(state_dir, name))]
+    if task.check_mode:
+        return FlowResult(bool(files), [])
+    for path in files:
+        safe_files.remove(path)
+    for path in (*directories, state_dir):
+        with contextlib.suppress(OSError):  # what remains is named below
+            os.rmdir(path)
+    remaining = sorted(os.listdir(state_dir)) if os.path.isdir(state_dir) else []
+    return FlowResult(
+        bool(files),
+        [],
+        warnings=[f"{state_dir} was not removed, because it still contains {', '.join(remaining[:10])}"]
+        * bool(remaining),
+    )

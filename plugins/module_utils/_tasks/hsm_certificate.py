@@ -1,0 +1,181 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Certificates beside their keys on tokens, where programs look for them: with the ID and the label of the key.
+
+1. Read and check everything: each certificate must be of the key that it is for.
+2. Write what is missing; then remove what it replaces. A killed run leaves both, and the next one removes the old.
+   A card takes no second certificate with the same ID, so there the old one goes first, and a killed run leaves none.
+   What it replaces is any other certificate of the key, and that of a key which had the same label and is gone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileMissing,
+    KeyNotFound,
+    OptionError,
+    TokenError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+    Asked,
+    OpenToken,
+    OpenTokens,
+    named,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_moment
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import explain_unwritten
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    note_missing_library(error)
+
+try:
+    from pkcs11 import PKCS11Error
+except ImportError:
+    PKCS11Error = None
+
+
+@dataclass(frozen=True)
+class _Pair:
+    """A key with its certificate; ``token`` and ``key`` are None for what check mode presumes."""
+
+    item: dict = field(repr=False)
+    certificate: Any = field(repr=False)
+    token: OpenToken | None = None
+    key: TokenObject | None = None
+
+    @property
+    def content(self) -> bytes:
+        """The certificate in DER."""
+        return bytes(self.certificate.public_bytes(Encoding.DER))
+
+    def list_beside(self) -> Iterator[tuple[TokenObject, bool]]:
+        """The certificates that the token has for the key or for one that it replaced, and whether each is this one."""
+        if self.token is None or self.key is None:
+            return
+        with_keys = {private.object_id for private in self.token.private(None)}
+        for item in self.token.objects:
+            if item.kind != "certificate":
+                continue
+            value = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
+            replaced = item.label == self.key.label and item.object_id not in with_keys and _is_own(item, value)
+            if item.object_id == self.key.object_id or replaced:
+                yield item, value == self.content
+
+
+def _is_own(item: TokenObject, value: bytes) -> bool:
+    """Whether the certificate has the ID that keys from here have. Somebody else's, such as an authority's, has not."""
+    try:
+        key_id = identity.key_id_of_public_key(x509.load_der_x509_certificate(value).public_key())
+    except ValueError:
+        return False
+    return item.object_id == key_id[:40]
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring.
+
+    Raises:
+        KeyopsError: naming the key; nothing was changed before step 2.
+    """
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    asked = [_read_item(item) for item in task.params["keys"]]
+    with OpenTokens(asked, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
+        for token in tokens.all:
+            token.survey(in_full=True)
+        pairs = [_look(item, tokens.of(item["key"]), task.check_mode) for item in task.params["keys"]]  # 1
+        warnings = [] if task.check_mode else [text for token in tokens.all for text in token.remove_leftovers()]
+        rows = []
+        for pair in pairs:
+            with named(pair.item["key"]):
+                rows.append(_make_row(pair, _write(pair, task.check_mode), state_dir))  # 2
+    return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
+
+
+def _read_item(item: dict) -> Asked:
+    with named(item["key"]):
+        uri = reference.parse(item["key"]).uri
+        if uri is None:
+            raise OptionError("key: is a file; this module stores certificates only for keys on a token")
+        return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
+
+
+def _look(item: dict, token: OpenToken | None, check_mode: bool) -> _Pair:
+    with named(item["key"]):
+        certificate = _read_certificate(item["certificate"])
+        pair = token.key(reference.parse(item["key"]).uri) if token else None
+        if pair is None:
+            if check_mode:
+                return _Pair(item, certificate)
+            raise KeyNotFound("there is no such private key on the token; generate it with private_key first")
+        if token_facts.facts_of(pair.private).key_id != identity.key_id_of_public_key(certificate.public_key()):
+            raise OptionError(f"certificate: {item['certificate']} belongs to another key")
+        return _Pair(item, certificate, token, pair.private)
+
+
+def _read_certificate(path: str) -> Any:
+    found = certificate_files.read(path)
+    if found is None:
+        raise FileMissing(f"certificate: {path} does not exist; have the certificate issued first")
+    try:
+        return x509.load_der_x509_certificate(found.certificates[0].der)
+    except (IndexError, ValueError) as error:
+        raise OptionError(f"certificate: {path} holds no certificate in PEM or DER") from error
+
+
+def _write(pair: _Pair, check_mode: bool) -> bool:
+    """Whether anything changes."""
+    beside = list(pair.list_beside())
+    present = next((item for item, same in beside if same), None)
+    others = [item for item, dummy in beside if item is not present]
+    if check_mode or pair.token is None or pair.key is None:
+        return present is None or bool(others)
+    if not pair.token.copies:
+        _remove(others)
+    if present is None:
+        key = pair.key
+        template = importing.make_certificate_template(pair.content, key.label, bytes.fromhex(key.object_id))
+        try:
+            pair.token.session.create_object(template)
+        except PKCS11Error as error:
+            raise TokenError(f"writing the certificate: the token returned {explain_unwritten(error)}") from error
+    if pair.token.copies:
+        _remove(others)
+    return present is None or bool(others)
+
+
+def _remove(certificates: list[TokenObject]) -> None:
+    for certificate in certificates:
+        key_pairs.destroy_object(certificate)
+
+
+def _make_row(pair: _Pair, changed: bool, state_dir: str) -> dict:
+    token, key = pair.token, pair.key
+    key_id = identity.key_id_of_public_key(pair.certificate.public_key())
+    return {
+        **{"key": pair.item["key"], "certificate": pair.item["certificate"], "changed": changed},
+        **{"token": token.facts.label if token else None, "serial": token.facts.serial if token else None},
+        **{"object": key.label if key else None, "id": key.object_id if key else None},
+        **{"key_id": key_id, "archived": _receipts.read_receipt(state_dir, key_id) is not None},
+        "signs": token_facts.may_sign(key.attributes) if key else None,
+        "subject": pair.certificate.subject.rfc4514_string(),
+        "serial_number": f"{pair.certificate.serial_number:x}",
+        "not_after": times.write_time(read_moment(pair.certificate, "not_valid_after")),
+    }

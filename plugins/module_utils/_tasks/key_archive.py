@@ -1,0 +1,135 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Archive keys: the host's half, in the steps that the action asks for.
+
+- ``facts``: the keys, all the evidence about them, and what is refused; no key is changed or fully loaded. The
+  receipt of a key that has moved gets its new location.
+- ``seal``: the keys that the vault does not have: judged again, checked fully, sealed to the groups; the possession
+  challenge is answered. What leaves the host is ciphertext and public facts.
+- ``prove``: refused keys that sign prove that this host has them, for the signing register (refused_signing_keys.py).
+- ``receipt``: the vault has the record: keep the receipt.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
+    Examined,
+    examine,
+    open_tokens,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, SigningAttributeRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    if task.step == "facts":
+        return _gather_facts(task)
+    if task.step == "seal":
+        # Not at the top: a host whose keys are all archived loads nothing that seals.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
+
+        return key_sealing.run(task)
+    if task.step == "prove":
+        # Not at the top: few tasks have a key that signs.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import refused_signing_keys
+
+        return refused_signing_keys.run(task)
+    if task.step == "receipt":
+        _receipts.write_receipts(
+            _receipts.choose_state_dir(task.params["state_dir"]),
+            [Receipt(**receipt) for receipt in task.relay["receipts"]],
+        )
+        return FlowResult(True, [])
+    raise OptionError("step: this module is called by its action plugin only")
+
+
+def _gather_facts(task: HostTask) -> FlowResult:
+    """Relay in: ``{"belongs": [key reference]}``, where the vault says that an archived key belongs.
+
+    Relay out: ``{"certificates": {key ID: [base64]}, "heads": [[number, digest]], "opened": [digest]}``: the log's
+    heads in receipts, and the PKCS#12 files whose certificates were judged here. ``"receipted": {key reference: key
+    ID}`` is what the receipts expect where there is no file. ``"predecessors": [{"index", "certificate", "row"}]`` are
+    the old keys of the items with these indexes.
+    """
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    no_files = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
+    receipted = _receipts.read_expected(state_dir, no_files)
+    task = replace(task, relay={"belongs": [*task.relay.get("belongs", ()), *receipted]})
+    files = KeyReader()
+    with open_tokens(task) as on_tokens:
+        examined, warnings = examine(task, files, on_tokens)
+    if not task.check_mode:
+        own = [key for key in examined if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12"]
+        _receipts.relocate(state_dir, [(key.receipt, key.item["key"]) for key in own])
+    predecessors: list[tuple[int, Examined]] = []
+    if task.params["predecessors"]:
+        listed = {key.evidence.facts.key_id for key in examined if key.evidence}
+        predecessors, problems = rotated_keys.examine_predecessors(task, listed)
+        warnings += problems
+    relay = {
+        **describe_evidence([*examined, *(key for _index, key in predecessors)]),
+        "opened": sorted(files.opened),
+        "receipted": receipted,
+        "predecessors": [
+            {"index": index, "certificate": key.item["certificate"], "row": make_row(key)}
+            for index, key in predecessors
+        ],
+    }
+    return FlowResult(False, [make_row(key) for key in examined], relay=relay, warnings=warnings)
+
+
+def describe_evidence(examined: list[Examined]) -> dict:
+    """The members ``certificates`` and ``heads`` of the relay."""
+    kept = {key.evidence.facts.key_id: _list_certificates(key.evidence) for key in examined if key.evidence}
+    heads = {(key.receipt.log_number, key.receipt.log_digest) for key in examined if key.receipt}
+    return {"certificates": kept, "heads": sorted(heads)}
+
+
+def _list_certificates(evidence: Evidence) -> list[str]:
+    """What the record keeps: no requests, since they are made after archiving and would call for another revision."""
+    own = {
+        facts.der
+        for facts in (*evidence.named, *evidence.nearby)
+        if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE
+    }
+    return [canonical.encode(der) for der in sorted(own)]
+
+
+def make_row(key: Examined) -> dict:
+    """What the controller decides by."""
+    facts = key.evidence.facts if key.evidence else None
+    refusal = {"class": type(key.refusal).__name__, "message": str(key.refusal)} if key.refusal else None
+    return {
+        **{"key": key.item["key"], "usage": key.usage or key.item["usage"], "refusal": refusal},
+        "key_id": facts.key_id if facts else None,
+        "algorithm": facts.algorithm if facts else None,
+        "container": facts.container if facts else None,
+        "public_key": canonical.encode(facts.public_key) if facts else None,
+        "receipt": key.receipt.sealed_key if key.receipt else None,
+        "stays_inside": str(key.stays_inside) if key.stays_inside else None,
+        "lost": key.lost,
+        "signing_usage": signing_evidence.find_explicit_usage(key.evidence) if key.evidence and key.refusal else None,
+        **_describe_mark(key),
+    }
+
+
+def _describe_mark(key: Examined) -> dict:
+    """For a key that is refused because its token allows it everything: the class of its refusal without that."""
+    if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
+        return {}
+    refusal = eligibility.judge_without_mark(key.evidence)
+    return {"without_mark": type(refusal).__name__ if refusal else ""}

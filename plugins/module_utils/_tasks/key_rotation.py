@@ -1,0 +1,335 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Rotate keys in files: the host's half. The names of the files are in rotation_files.py.
+
+- Step ``look``: what there is of each key: the key, its successor, its predecessors, their certificates. Nothing is
+  changed; key_rotation_info does no more.
+- Step ``switch``: a successor takes its key's place. It must be whole; where the key has a certificate, the
+  successor's must be there, valid, and of its key; a nonsigning successor must have the archive that the controller
+  has confirmed and this host's receipt names. In this order:
+
+  0. Where key and certificate share a file, or the key is DER, the successor is rewritten as such a file.
+  1. The successor gets mode, owner, group and extended attributes; so do its certificate and its request from the old
+     ones. It is noted that the old key is replaced, and remembered that the
+     rotation has begun.
+  2. Key, certificate and request get their second name, under which the old ones stay.
+  3. The successor gets the key's name, then its certificate and its request theirs.
+
+- Step ``announced``: the services know: an old key that signs is removed, with its request; then what was remembered
+  goes. The new key must be in its place, and whole. Only what this host noted as replaced (rotation_notes.py) is
+  removed, and what it is declared to be destroys no key: it must be known to sign, and nothing
+  (key_removal.py) may show that it could have encrypted. The certificate of an old key stays in any case.
+
+After a kill in 3 the key is the successor already: the next run sees that by what is remembered, and goes on. As long
+as it is remembered, ``switch`` says "changed", so that the services are told.
+
+Keys on tokens have the same steps (rotation_on_tokens.py).
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_sign
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    KeyExists,
+    NotArchivedRefused,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    KEY_FILE_LIMIT,
+    choose_next_protection,
+    load_sound,
+    read_facts,
+    read_mode,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference, usage_attribute
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    predecessors,
+    rotation_certificates,
+    rotation_notes,
+    rotation_relay,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
+
+
+@dataclass(frozen=True)
+class _Key:
+    """One item of ``keys`` and what exists of it.
+
+    Attributes:
+        now, next: facts of the key and of its successor, or None.
+        begun: what is remembered.
+        problem: why the successor's certificate cannot be used, or None.
+    """
+
+    item: dict = field(repr=False)
+    path: str
+    now: KeyFacts | None
+    next: KeyFacts | None
+    begun: names.Begun | None
+    problem: str | None
+
+    @property
+    def next_path(self) -> str:
+        return names.next_of(names.aside(self.item, "key"))
+
+    def locate_old(self, key_id: str, option: str = "key") -> str:
+        return names.old_of(names.aside(self.item, option), key_id)
+
+    @property
+    def switched(self) -> bool:
+        """Whether the successor has its key's name already, and something is left to do."""
+        return self.begun is not None and self.now is not None and self.begun.key_id == self.now.key_id
+
+    @property
+    def state(self) -> str:
+        if self.switched:
+            return "switched"
+        if self.next is not None:
+            return "waiting" if self.problem else "ready"
+        return "current" if self.now else "missing"
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring, and rotation_relay.py."""
+    return rotation_relay.run_step(_run, task)
+
+
+def _run(task: HostTask, state_dir: str) -> FlowResult:
+    on_tokens = [item for item in task.params["keys"] if reference.is_token(item["key"])]
+    if not on_tokens:
+        return _run_on_files(task, task.params["keys"], state_dir)
+    # Not at the top: keys in files need nothing of tokens.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_on_tokens
+
+    warnings: list[str] = []
+    rows = {row["key"]: row for row in rotation_on_tokens.run(on_tokens, task, state_dir, warnings)}
+    done = _run_on_files(task, [item for item in task.params["keys"] if item["key"] not in rows], state_dir)
+    rows.update({row["key"]: row for row in done.results})
+    changed = done.changed or any(row.get("changed") for row in rows.values())
+    results = [rows[item["key"]] for item in task.params["keys"]]
+    return replace(done, changed=changed, results=results, warnings=[*warnings, *done.warnings])
+
+
+def _run_on_files(task: HostTask, items: list[dict], state_dir: str) -> FlowResult:
+    if any(item.get("pin") is not None for item in items):
+        raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
+    keys = [_look(item, state_dir) for item in items]
+    if len({key.path for key in keys}) != len(keys):
+        raise OptionError("keys: two items name the same file; name it once")
+    warnings: list[str] = []
+    if task.step == "look":
+        return FlowResult(False, [_make_row(key, state_dir, warnings) for key in keys], warnings=warnings)
+    if task.step == "switch":
+        for key in keys:
+            _check_may_switch(key, state_dir, task.relay["confirmed"])
+        return FlowResult(True, [_switch(key, state_dir, warnings) for key in keys], warnings=warnings)
+    if task.step == "announced":
+        for key in keys:
+            _require_whole(key)
+        rows = [_finish(key, state_dir, task.relay["recorded"], warnings) for key in keys]
+        return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
+    raise OptionError("step: this module is called by its action plugin only")
+
+
+def _look(item: dict, state_dir: str) -> _Key:
+    path, passphrase = reference.parse_path(item["key"]).path, item["passphrase"]
+    if os.path.islink(path):
+        raise FileError(
+            f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the file itself"
+        )
+    now, coming = (read_facts(each, passphrase) for each in (path, names.next_of(names.aside(item, "key"))))
+    if now and now.container == "pkcs12" and (not key_bundles.is_wanted(item) or _may_encrypt(now, item)):
+        raise OptionError(
+            f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
+            "same path"
+        )
+    problem = rotation_certificates.find_problem(item) if coming else None
+    return _Key(item, path, now, coming, names.read_begun(state_dir, path), problem)
+
+
+def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
+    if key.item["rotation_dir"] and os.path.lexists(stray := names.next_of(key.path)):
+        warnings.append(
+            f"{stray}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"
+        )
+    receipt = _receipts.read_receipt(state_dir, key.next.key_id) if key.next else None
+    return {
+        "archived": predecessors.read_sealed_key(key.now, state_dir),
+        **{"key": key.item["key"], "next": key.next_path, "state": key.state, "problem": key.problem},
+        "key_id": key.now.key_id if key.now else None,
+        "algorithm": key.now.algorithm if key.now else None,
+        "usage": _find_usage(key.now, key.item) if key.now else key.item["usage"],
+        "modified": names.read_modified(key.path) if key.now else None,
+        **rotation_certificates.describe_current(key.item, key.now.key_id if key.now else None, state_dir),
+        "foreign": key.now is not None and key.now.bound_usage is None,
+        "begun": key.begun is not None,
+        "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
+        "next_key_id": key.next.key_id if key.next else None,
+        "next_archived": receipt.sealed_key if receipt else None,
+        "needs_archive": bool(key.next and key.item["archive"] and _may_encrypt(key.next, key.item)),
+        "old": list(predecessors.make_rows(key.path, key.item, state_dir, warnings)),
+    }
+
+
+def _find_usage(facts: KeyFacts, item: dict) -> str | None:
+    """What the key carries; the option says it only of a key that carries nothing."""
+    return facts.bound_usage or item["usage"]
+
+
+def _may_encrypt(facts: KeyFacts, item: dict) -> bool:
+    """Whether losing the key could lose somebody's data: unless it is known to sign, it may have encrypted."""
+    usage = _find_usage(facts, item)
+    if usage in usage_attribute.USAGE_BITS:
+        return usage in NONSIGNING
+    return not can_only_sign(facts.algorithm)
+
+
+def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
+    if key.switched or key.next is None or key.problem:
+        return
+    if key.now is None:
+        raise KeyExists(
+            f"{key.path}: a successor exists, but there is no key to replace; generate one with private_key"
+        )
+    if key.now.key_id == key.next.key_id:
+        raise KeyExists(
+            f"{key.next_path}: is a copy of the current key {key.path}, not a successor; remove this copy and run again"
+        )
+    load_sound(key.next_path, key.item["passphrase"])
+    safe_files.needs_attributes(*_choose_attributes(key))
+    if not key_bundles.is_wanted(key.item) and certificate_files.read_own(key.path, key.now.key_id, None):
+        raise OptionError(f"{key.path}: it also holds the certificate, which would be lost; give it as certificate")
+    if _may_encrypt(key.next, key.item) and key.item["archive"]:
+        receipt = _receipts.read_receipt(state_dir, key.next.key_id)
+        if receipt is None or confirmed.get(key.next.key_id) != receipt.sealed_key:
+            raise NotArchivedRefused(
+                f"{key.next_path}: the new key {key.next.key_id[:16]}... is not activated until its archive is "
+                "confirmed; archive it with key_archive, or set archive: false"
+            )
+
+
+def _switch(key: _Key, state_dir: str, warnings: list[str]) -> dict:
+    begun, successor_of_successor = key.begun, key.switched and key.next is not None
+    if not key.switched:
+        if key.now is None or key.next is None or key.problem:
+            return _make_row_of_switch(key, key.state, False)
+        begun = names.Begun(key.path, key.next.key_id, key.now.key_id)
+        rotation_certificates.convert_next(key.item, begun.key_id)
+        warnings += rotation_certificates.warn_of_dropped_names(key.item)
+        if key_bundles.is_wanted(key.item):  # 0
+            rotation_certificates.bundle_next(key.item, key.now.key_id)
+        else:
+            _keep_encoding(key)
+        _protect(key)  # 1
+        rotation_notes.add(state_dir, key.path, key.now.key_id, {old[-16:] for old, dummy in names.list_olds(key.item)})
+        names.write_begun(state_dir, begun)
+        names.keep(key.path, key.locate_old(key.now.key_id))  # 2
+        names.keep_public(key.item, key.now.key_id)
+        names.move(key.next_path, key.path)  # 3
+    if not successor_of_successor:
+        names.move_public(key.item)
+    return _make_row_of_switch(key, "switched", True, begun)
+
+
+def _keep_encoding(key: _Key) -> None:
+    """A service that reads DER gets DER."""
+    old, new = (safe_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
+    if old and new and not pem.looks_like_pem(old.content) and pem.looks_like_pem(new.content):
+        safe_files.replace_all(
+            [safe_files.NewFile(key.next_path, pem.read_private_key_block(new.content).content)], [new]
+        )
+
+
+def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
+    """The successor's file, and the mode, owner and group that it gets: the item's, or else those of the old file.
+
+    Raises:
+        OptionError: the item's mode does not fit a key file.
+        FileError: a file cannot be read, or is gone.
+    """
+    old, coming = (safe_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
+    if old is None or coming is None:
+        raise FileError(f"{key.path}: another process has removed the key or its successor; run again")
+    mode = read_mode(key.item["mode"]) if key.item["mode"] else None
+    protection = choose_next_protection(old, mode, key.item["owner"], key.item["group"])
+    return coming, protection["mode"], protection["owner"], protection["group"]
+
+
+def _protect(key: _Key) -> None:
+    """Before the successor has its name, so that at no moment a service cannot read its key."""
+    attributes = _choose_attributes(key)
+    if safe_files.needs_attributes(*attributes) or names.is_ours(attributes[0]):
+        safe_files.set_attributes(*attributes, like=key.path)
+    for option in names.list_public(key.item):
+        next_path = names.next_of(names.aside(key.item, option))
+        if not rotation_certificates.has_challenge_password(next_path):  # the old file may be readable by everybody
+            names.protect_next(key.item[option], next_path)
+
+
+def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:
+    return {
+        **{"key": key.item["key"], "state": state, "changed": changed, "problem": key.problem},
+        "certificate": key.item["certificate"],
+        "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
+        "old_key_id": begun.old_key_id if begun else None,
+        "old": key.locate_old(begun.old_key_id) if begun else None,
+    }
+
+
+def _require_whole(key: _Key) -> None:
+    """Raise KeyUnreadable when the key that an old one would go for is not whole: nothing is destroyed then."""
+    if key.switched:
+        load_sound(key.path, key.item["passphrase"])
+
+
+def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> dict:
+    if key.begun is None or not key.switched:
+        return _make_row_of_switch(key, key.state, False)
+    old = key.locate_old(key.begun.old_key_id)
+    facts = read_facts(old, key.item["passphrase"])
+    reason = _find_reason_to_keep(key, facts, state_dir, recorded)
+    if facts is not None:
+        reason = reason or _remove_signing_key(key, facts, state_dir)
+        if reason and not _may_encrypt(facts, key.item):
+            warnings.append(f"{old}: the old key is kept, although it is declared as a signing key: {reason}")
+    names.forget(state_dir, key.path)
+    return {**_make_row_of_switch(key, "current", True, key.begun), "old": old if os.path.lexists(old) else None}
+
+
+def _remove_signing_key(key: _Key, facts: KeyFacts, state_dir: str) -> str | None:
+    """Remove a replaced key and its CSR; or keep both, and return why the key may have encrypted data."""
+    old = key.locate_old(facts.key_id)
+    removal = predecessors.inspect_removal(facts, old, key.item, state_dir)
+    if removal.needs_archive:
+        return removal.reason
+    permit = key_removal.authorize(removal, confirmed={})
+    # Its certificate stays: it is public, and verifies what the key has signed.
+    if key.item["request"]:
+        safe_files.remove(key.locate_old(facts.key_id, "request"))
+    key_removal.remove_file(permit, facts, old)
+    return None
+
+
+def _find_reason_to_keep(key: _Key, facts: KeyFacts | None, state_dir: str, recorded: list[str]) -> str | None:
+    """Return why this rotation may not remove the old key, whatever its usage; otherwise None."""
+    if facts is None or key.begun is None or key.now is None or facts.key_id != key.begun.old_key_id:
+        return "its file is missing or holds another key"
+    if facts.key_id == key.now.key_id:
+        return "it is the key that is in use"
+    if facts.key_id not in rotation_notes.read(state_dir, key.path):
+        return "this host has no record that it was replaced"
+    if facts.key_id in recorded:
+        return "the vault has an archive record of it, so it may have encrypted data"
+    return None

@@ -1,0 +1,225 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Approve a request: on the agent's own machine, with the agent's own keys.
+
+The steps, in this order; each raises and nothing is signed:
+
+1. The request's ID is recomputed from what the vault gave, and must be the one that the agent got out of band.
+2. The requester's signature over it verifies, and it is within its time.
+3. The request's key owner is the one that the agent expects.
+4. The requester is not this agent.
+5. No requested key is frozen.
+6. For each requested key, each revision: record, request and the agent's own opened share agree; else it is left out.
+   A key from a token: its session key must be proven by the share, and a file as its target be allowed. A key of which
+   this agent can release nothing is reported, and stops no other: earlier keys may have had other agents.
+7. The share is encrypted to the request's one-time key, and gets a post-quantum layer if the request has an ML-KEM
+   key. The approval is signed for this request, key and agent.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AgentUnknown,
+    FormatError,
+    FrozenRefused,
+    KeyopsError,
+    MissingLibrary,
+    RecoveryError,
+    RequestMismatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names, record, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring.
+
+    Relay in: ``{"envelope", "head": {"number", "digest"}, "keys": {key ID: {"records": [base64], "shares": {digest:
+    base64}, "approvals": {agent ID: [base64]}, "frozen": str | None}}}``; out: ``{"approvals": {key ID: {"agent_id",
+    "envelope"}}}``.
+    """
+    params = task.params
+    with keys_of_agent.opened(params) as keys:
+        return _approve(task, keys)
+
+
+def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
+    params = task.params
+    request = _verify_request(params, task.relay, keys)
+    released, refused = _release_each(task.relay["keys"], keys, request)
+    request, without_layer = _require_library(request)
+    signed, results, head = {}, [], task.relay["head"]
+    for key_id, (shares, sound, problems) in released.items():
+        present = _has_approved(task.relay["keys"][key_id], params["request_id"], key_id, keys, shares)
+        if not present:
+            layered = release.add_layers(shares, request)
+            envelope = _sign(params["request_id"], key_id, keys, layered, head)
+            signed[key_id] = {"agent_id": keys.agent_id, "envelope": canonical.encode(envelope)}
+        results.append(
+            {**_make_row(key_id, keys, shares, problems, not present), **_describe_key(sound, request, key_id)}
+        )
+    for key_id, error in refused.items():
+        results.append({**_make_row(key_id, keys, [], [error], False), **_describe_key([], request, key_id)})
+    extra = {
+        **{"request_id": params["request_id"], "key_owner": request.key_owner, "reason": request.reason},
+        **{"host": request.host, "requester": requests.describe_requester(request.requester_certificate)},
+        "unreleased": [str(error) for key_id, error in refused.items() if _is_own(task.relay["keys"], key_id, keys)],
+    }
+    results.sort(key=lambda row: str(row["key_id"]))
+    warnings = [*without_layer, *(f"not approved: {error}" for error in refused.values())]
+    return FlowResult(bool(signed), results, relay={"approvals": signed}, warnings=warnings, extra=extra)
+
+
+def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
+    """The request; without its ML-KEM key, and with a warning, where this machine's library does not know that."""
+    if request.post_quantum_key:
+        # Not at the top: many requests have no such key.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+
+        try:
+            post_quantum_keys.import_library()
+        except MissingLibrary as error:
+            return replace(request, post_quantum_key=b""), [f"approved without the post-quantum layer: {error}"]
+    return request, []
+
+
+def _verify_request(params: dict, relay: dict, keys: release.AgentKeys) -> RecoveryRequest:
+    request = requests.verify(canonical.decode(relay["envelope"]), params["request_id"])  # 1, 2
+    requests.require_open(request, times.now())  # 2
+    if request.key_owner != params["expected_owner"]:  # 3
+        raise RequestMismatch(
+            f"the recovery request is for the keys of {request.key_owner!r}, but expected_owner is "
+            f"{params['expected_owner']!r}{suggest_alike(params['expected_owner'], [request.key_owner])}"
+        )
+    release.require_other_requester(request, keys)  # 4
+    return request
+
+
+def _release_each(relayed: dict, keys: release.AgentKeys, request: RecoveryRequest) -> tuple[dict, dict]:
+    """By key ID what is released, and why nothing is.
+
+    Raises:
+        FrozenRefused: a key is frozen; then nothing is released.
+        RecoveryError, FormatError: the gravest of all, when there is nothing to release at all.
+    """
+    released: dict[str, tuple] = {}
+    refused: dict[str, KeyopsError] = {}
+    for key_id in request.key_ids:
+        try:
+            released[key_id] = _release(key_id, relayed.get(key_id), keys, request)
+        except (RecoveryError, FormatError) as error:
+            refused[key_id] = error
+    if not released:
+        raise _choose_gravest(list(refused.values()))
+    return released, refused
+
+
+def _release(key_id: str, relayed: dict | None, keys: release.AgentKeys, request: RecoveryRequest) -> tuple:
+    if relayed is None or not relayed["records"]:
+        raise RecoveryError(f"the vault has no record of key {key_id}: it was never archived there")
+    if relayed["frozen"]:  # 5
+        raise FrozenRefused(f"key {key_id[:16]}... is frozen: {relayed['frozen']}")
+    records, problems = _read_records(relayed["records"], key_id)
+    messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
+    released, sound, more = release.release_all(records, messages, keys, request)  # 6
+    problems += more
+    if not released:
+        raise _combine(problems, key_id)
+    return released, sound, problems
+
+
+def _read_records(texts: list[str], key_id: str) -> tuple[list[record.Record], list[KeyopsError]]:
+    records: list[record.Record] = []
+    problems: list[KeyopsError] = []
+    for text in texts:
+        try:
+            records.append(revisions.read(canonical.decode(text), key_id))
+        except FormatError as error:
+            problems.append(error)
+    return records, problems
+
+
+def _is_own(relayed: dict, key_id: str, keys: release.AgentKeys) -> bool:
+    """Whether a record of the key has this agent."""
+    records = _read_records(relayed.get(key_id, {}).get("records", []), key_id)[0]
+    return any(agent.agent_id == keys.agent_id for each in records for group in each.groups for agent in group.agents)
+
+
+def _combine(problems: list[KeyopsError], key_id: str) -> KeyopsError:
+    """The error to report: that the agent is not named only if nothing worse was found."""
+    reasons = "; ".join(str(error) for error in problems)
+    return type(_choose_gravest(problems))(f"no share of key {key_id[:16]}... can be released: {reasons}")
+
+
+def _choose_gravest(problems: list[KeyopsError]) -> KeyopsError:
+    return ([error for error in problems if not isinstance(error, AgentUnknown)] or problems)[-1]
+
+
+def _has_approved(relayed: dict, request_id: str, key_id: str, keys: release.AgentKeys, shares: list) -> bool:
+    """Whether this agent's newest approval in the vault verifies and releases the same shares already."""
+    wanted = sorted(_list_released(share) for share in shares)
+    for text in relayed["approvals"].get(keys.agent_id, [])[-1:]:
+        try:
+            envelope = canonical.decode(text)
+            approval = approvals.Approval.verify(
+                envelope, keys.signing_key.public_key(), request_id=request_id, key_id=key_id, agent_id=keys.agent_id
+            )
+        except (FormatError, RecoveryError):
+            return False  # whatever that is, the next number is a sound one
+        same = sorted(_list_released(share) for share in approval.shares) == wanted
+        return same and approval.allow_file >= _allows_file(keys, shares)
+    return False
+
+
+def _allows_file(keys: release.AgentKeys, shares: list) -> bool:
+    """What the approval says of a file: nothing, where no key is from a token."""
+    return keys.allow_file and any(share.wrapped_key for share in shares)
+
+
+def _list_released(share: approvals.ReleasedShare) -> tuple:
+    return share.group, share.sealed_key, bool(share.wrapped_key)
+
+
+def _sign(request_id: str, key_id: str, keys: release.AgentKeys, shares: list, head: dict) -> bytes:
+    approval = approvals.Approval(
+        request_id=request_id,
+        key_id=key_id,
+        agent_id=keys.agent_id,
+        created=times.write_time(times.now()),
+        log_head=Head(**head),
+        shares=tuple(shares),
+        allow_file=_allows_file(keys, shares),
+    )
+    return approval.sign(keys.signing_key)  # 7
+
+
+def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: str) -> dict:
+    """What the key is for, where it was, from the revisions whose shares are released, and where it is to go.
+
+    The share vouches for the usage. Nothing vouches for the place: it is made fit to be shown, and no more.
+    """
+    places = {(names.show(item.host), names.show(item.place)): None for item in sound}
+    return {
+        "usages": sorted({item.usage for item in sound}),
+        "places": [{"host": host, "place": place} for host, place in places],
+        "target": names.show(request.place_of(key_id)) or None,
+    }
+
+
+def _make_row(key_id: str, keys: release.AgentKeys, shares: list, problems: list, changed: bool) -> dict:
+    return {
+        **{"key_id": key_id, "agent": keys.name, "agent_id": keys.agent_id, "changed": changed},
+        "groups": sorted({share.group for share in shares}),
+        "problems": [str(error) for error in problems],
+    }

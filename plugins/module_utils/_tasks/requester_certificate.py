@@ -1,0 +1,102 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A requester's certificate: signed with its own key, and renewed before it ends.
+
+Recovery agents compare the request ID and the owner with what a person tells them; the certificate only says which key
+signed the request. So a self-signed certificate is as good as an authority's, and it is replaced here when it ends soon
+or the key was replaced. An authority's is never touched: what is wrong with it is reported.
+"""
+
+from __future__ import annotations
+
+import datetime
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    KEY_FILE_LIMIT,
+    read_private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
+    read_certificate,
+    read_moment,
+)
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ed448, ed25519
+except ImportError as error:
+    note_missing_library(error)
+
+#: Days that a certificate is valid, and before whose end it is renewed.
+_DAYS, _RENEWED = 365, 60
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    params = task.params
+    path, place = params["certificate"], reference.parse_path(params["key"]).path
+    if task.check_mode and safe_files.read_existing(place, KEY_FILE_LIMIT) is None:
+        return _make_result(path, True)  # the same check run would have made the key
+    key = read_private_key(params["key"], params["passphrase"], "key")
+    existing = safe_files.read_existing(path, KEY_FILE_LIMIT)
+    now = times.now()
+    if existing is not None:
+        der = read_certificate(existing.content, "certificate", None)
+        certificate = x509.load_der_x509_certificate(der)
+        is_own = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
+        end = read_moment(certificate, "not_valid_after")
+        if certificate.issuer != certificate.subject:
+            return _make_result(path, False, _judge_issued(path, is_own, end, now))
+        if is_own and end - now > datetime.timedelta(days=_RENEWED):
+            return _make_result(path, False)
+    if not task.check_mode:
+        safe_files.replace_all([safe_files.NewFile(path, _issue(params["name"], key, now), 0o644)], [existing])
+    return _make_result(path, True)
+
+
+def _judge_issued(path: str, is_own: bool, end: datetime.datetime, now: datetime.datetime) -> list[str]:
+    """What is wrong with an authority's certificate.
+
+    Raises:
+        OptionError: it is for another key.
+    """
+    if not is_own:
+        raise OptionError(
+            f"certificate: the one at {path} is for another key than the option key names. Have a new one issued, or "
+            "move it away to get a self-signed one"
+        )
+    if end - now > datetime.timedelta(days=_RENEWED):
+        return []
+    verb = "expires" if end > now else "expired"
+    return [f"the requester's certificate {path} {verb} on {times.write_time(end)}; have a new one issued by its CA"]
+
+
+def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
+    # A common name has 64 characters at most (RFC 5280, appendix A).
+    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name[:64])])
+    builder = x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
+    # An hour back: the clocks of agents and hosts differ.
+    builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
+    builder = builder.not_valid_after(now + datetime.timedelta(days=_DAYS))
+    signs = dict.fromkeys(
+        *(("content_commitment", "key_encipherment", "data_encipherment", "key_agreement", "key_cert_sign"), False)
+    )
+    usage = x509.KeyUsage(digital_signature=True, crl_sign=False, encipher_only=False, decipher_only=False, **signs)
+    builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+    builder = builder.add_extension(usage, critical=True)
+    edwards = isinstance(key, (ed25519.Ed25519PrivateKey, ed448.Ed448PrivateKey))
+    signed = builder.sign(key, None if edwards else hashes.SHA256())
+    pem: bytes = signed.public_bytes(serialization.Encoding.PEM)
+    return pem
+
+
+def _make_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult:
+    return FlowResult(changed, [{"path": path, "changed": changed}], warnings=warnings or [])

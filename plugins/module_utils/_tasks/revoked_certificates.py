@@ -1,0 +1,132 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revocation by a CA whose key is a file on this host or on a token.
+
+1. A certificate is the CA's if its signature verifies; no record is needed. If none is, nothing else happens.
+2. For ``keyCompromise``, the other recorded certificates of the same key are revoked, too.
+3. The revocations are recorded, and then the CRL is written. The key is loaded only if a new CRL is due.
+
+A certificate counts as revoked only when the CRL lists it. Without certificates, the CRL is refreshed if that is due.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import Authority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FormatError,
+    IssuerRefused,
+    KeyopsError,
+    OptionError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    note_missing_library(error)
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring. The relay is the class of the error if a row has failed."""
+    certificates = read_certificates(task.params["certificates"])
+    authority = Authority(safe_files.read_file(task.params["certificate"], follow_links=True))
+    own = [certificate for certificate in certificates if authority.has_signed(certificate)]  # 1
+    leaves = [certificate for certificate in own if _read_key_id(certificate) != authority.key_id]
+    rows = {certificate: make_row(certificate, "unknown") for certificate in certificates}
+    for certificate in set(own) - set(leaves):
+        rows[certificate] = make_row(
+            certificate, "failed", "a CA cannot revoke itself; remove it from the trust stores"
+        )
+    extra: dict = {}
+    changed, cause = False, IssuerRefused.__name__
+    if leaves or not certificates:
+        try:
+            changed, new, extra = _revoke(task, authority, leaves)
+            serials = {int(revocation.serial, 16) for revocation in new}
+            rows.update({leaf: make_row(leaf, "revoked", changed=leaf.serial_number in serials) for leaf in leaves})
+        except KeyopsError as error:
+            if not certificates:
+                raise
+            rows.update({certificate: make_row(certificate, "failed", str(error)) for certificate in leaves})
+            cause = type(error).__name__
+    return FlowResult(changed, [rows[certificate] for certificate in certificates], relay=cause, extra=extra)
+
+
+def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
+    """The first certificate of each text; raises OptionError."""
+    certificates = []
+    for number, text in enumerate(texts):
+        try:
+            certificates.append(x509.load_der_x509_certificate(pem.read_contents(text, pem.CERTIFICATE)[0]))
+        except (FormatError, ValueError) as error:
+            raise OptionError(f"certificates[{number}]: it is not a certificate in PEM; give its text") from error
+    return certificates
+
+
+def make_row(certificate: x509.Certificate, state: str, problem: str | None = None, changed: bool = False) -> dict:
+    """One item of ``results``."""
+    digest = canonical.hash_bytes(certificate.public_bytes(Encoding.DER))
+    return {"digest": digest, "state": state, "changed": changed, "problem": problem}
+
+
+def _read_key_id(certificate: x509.Certificate) -> str:
+    return identity.key_id_of_public_key(certificate.public_key())
+
+
+def _revoke(
+    task: HostTask, authority: Authority, leaves: Sequence[x509.Certificate]
+) -> tuple[bool, list[Revocation], dict]:
+    """Whether the CRL has changed, the revocations that are new in it, and further return values."""
+    params = task.params
+    if not authority.may_sign_crls:
+        raise IssuerRefused("the CA certificate lacks the key usage cRLSign; reissue it with that usage")
+    records = Records(params["records"], params["certificate"], authority.key_id)
+    try:
+        records.check_writable()
+    except FileError as error:
+        raise FileError(f"{error}. Set records of the CA to a writable directory") from error
+    with contextlib.nullcontext() if task.check_mode else records.locked():
+        crl, known = Crl(authority, records, params["crl_days"]), records.read_revocations()
+        new = _list_new(records, known, leaves, params["reason"])  # 2
+        revocations = {**known, **{revocation.serial: revocation for revocation in new}}
+        crl.check_complete(revocations)
+        unlisted, due = crl.list_unlisted(revocations), crl.is_due(revocations)
+        if due:  # 3
+            with personal_keys.opened(params, ["key"]) as (key,):
+                authority.check_key(key)
+                if not task.check_mode:
+                    records.add_revocations(new)
+                    crl.write(revocations, key)
+    return due, unlisted, {"crl": crl.path, "next_update": crl.next_update, "serials": [one.serial for one in unlisted]}
+
+
+def _list_new(
+    records: Records, known: Mapping[str, Revocation], leaves: Sequence[x509.Certificate], reason: str
+) -> list[Revocation]:
+    """``keyCompromise`` replaces another reason and keeps its date; nothing replaces ``keyCompromise``."""
+    wanted = {f"{certificate.serial_number:x}": _read_key_id(certificate) for certificate in leaves}
+    if any(certificate.serial_number <= 0 for certificate in leaves):
+        raise IssuerRefused("a CRL cannot list a serial number that is not positive; replace the CA")
+    if reason == KEY_COMPROMISE:
+        key_ids = set(wanted.values())
+        wanted.update({serial: key_id for key_id, serial in records.list_issued() if key_id in key_ids})
+    now = times.write_time(times.now())
+    return [
+        Revocation(serial, key_id, reason, known[serial].revoked_at if serial in known else now)
+        for serial, key_id in wanted.items()
+        if serial not in known or known[serial].reason not in (reason, KEY_COMPROMISE)
+    ]

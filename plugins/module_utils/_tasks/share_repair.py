@@ -1,0 +1,171 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Replace a lost agent, or a whole group by another one: m agents, each on its own machine.
+
+All but one release their shares to that one, the recipient. For a lost agent its machine works out the very share that
+the agent had, which is right when it has the digest that the record has published. For a new group it makes new shares,
+which the new agents prove (new_shares.py). While it does so, the recipient has enough shares to open each of
+these keys, and that is why a quorum chooses it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    OptionError,
+    RecoveryError,
+    ShareMismatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
+    change_options,
+    handed_shares,
+    new_shares,
+    released_shares,
+    successions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+
+
+@dataclass(frozen=True)
+class _Work:
+    """What this agent does with its shares.
+
+    Attributes:
+        layers: by agent ID, the DER of its ML-KEM certificate, for those who have one.
+        released: what others have released to this agent, who is the recipient; None for all others.
+    """
+
+    successor: Successor | NewGroup
+    layers: Mapping[str, bytes]
+    recipient_id: str
+    keys: release.AgentKeys
+    released: Released | None
+    outgoing: OutgoingShares
+
+    def share_out(self, revision: Record, group: RecordedGroup, lost_id: str, own: Share) -> None:
+        """Release this agent's share, or make those of the successor or the new group."""
+        members = {agent.agent_id: agent for agent in group.agents}
+        if self.released is None:
+            self._release(revision, own, members[self.recipient_id].encryption_certificate, self.recipient_id)
+        elif isinstance(self.successor, NewGroup):
+            self._share_anew(revision, group, own, self.released, self.successor)
+        else:
+            share = _repair(revision, group, members[lost_id], own, self.released, self.keys, self.successor)
+            self._hand_over(revision, [(self.successor, share)])
+
+    def _share_anew(
+        self, revision: Record, group: RecordedGroup, own: Share, released: Released, new: NewGroup
+    ) -> None:
+        """New shares for the new group; and m - 1 old ones for its prover, who compares the secret."""
+        old = released_shares.gather(revision, group, own, released, self.keys)
+        shares = new_shares.make(old, own, new, self.keys)
+        for share in list(old.values())[: group.threshold - 1]:
+            self._release(revision, share, new.prover.encryption_certificate, new.prover_id)
+        self._hand_over(revision, zip(new.agents, shares))
+
+    def _release(self, revision: Record, share: Share, encryption_certificate: bytes, to_id: str) -> None:
+        sealed = handed_shares.seal(share, revision.number, encryption_certificate, self.layers.get(to_id, b""))
+        self.outgoing.release(to_id, sealed)
+
+    def _hand_over(self, revision: Record, shares: Iterable[tuple[Successor, Share]]) -> None:
+        for agent, share in shares:
+            layer_for = self.layers.get(agent.agent_id, b"")
+            sealed = handed_shares.seal(share, revision.number, agent.encryption_certificate, layer_for)
+            self.outgoing.hand_over(agent.agent_id, sealed)
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring.
+
+    Relay in: ``{"lost_id", "recipient_id", "keys": {key ID: {"records": [base64], "shares": {digest: base64}}},
+    "released": {agent ID: [base64]}}``, with the group ID of a new group as ``lost_id``; out: ``{"agent_id"}`` and what
+    ``OutgoingShares.sign`` returns. The step ``identify`` returns the agent ID alone.
+    """
+    if task.step == "identify":
+        with keys_of_agent.opened(task.params) as keys:
+            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
+    relay, lost_id = task.relay, task.relay["lost_id"]
+    successor, layers = change_options.read(task.params)
+    outgoing = OutgoingShares(lost_id, successor)
+    results = []
+    with keys_of_agent.opened(task.params) as keys:
+        if keys.agent_id == lost_id:
+            raise OptionError("lost: is this agent; an agent who still has their keys uses share_handover")
+        repairs = keys.agent_id == relay["recipient_id"]
+        released = released_shares.read(relay["released"], lost_id, successor, keys.agent_id) if repairs else None
+        work = _Work(successor, layers, relay["recipient_id"], keys, released, outgoing)
+        for revision, messages in _read_all(relay["keys"]):
+            for group, own in _find_places(revision, lost_id, work):
+                row = {"key_id": revision.key_id, "record": revision.number, "group": group.name}
+                problem = None
+                try:
+                    work.share_out(revision, group, lost_id, release.open_share(revision, group, own, messages, keys))
+                except (RecoveryError, FormatError) as error:
+                    problem = str(error)
+                row["key_owner"] = revision.key_owner
+                results.append({**row, "changed": problem is None, "problem": problem})
+        signed = outgoing.sign(keys.signing_key)
+    return FlowResult(bool(outgoing), results, relay={"agent_id": keys.agent_id, **signed})
+
+
+def _read_all(relayed: dict) -> Iterator[tuple[Record, dict[str, bytes]]]:
+    for key_id, contents in relayed.items():
+        messages = {digest: canonical.decode(text) for digest, text in contents["shares"].items()}
+        for text in contents["records"]:
+            yield revisions.read(canonical.decode(text), key_id), messages
+
+
+def _find_places(revision: Record, lost_id: str, work: _Work) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
+    """The groups that change, and have this agent and the recipient; with this agent's entry."""
+    for group, own in release.places_of_keys(revision, work.keys):
+        is_concerned = successions.is_concerned(group, lost_id, work.successor)
+        if is_concerned and any(agent.agent_id == work.recipient_id for agent in group.agents):
+            yield group, own
+
+
+def _repair(
+    revision: Record,
+    group: RecordedGroup,
+    lost: RecordedAgent,
+    own: Share,
+    released: Released,
+    keys: release.AgentKeys,
+    successor: Successor,
+) -> Share:
+    """The lost agent's share, for its successor.
+
+    Raises:
+        QuorumNotReached: fewer than m agents, this one among them, have released theirs.
+        ShareMismatch: what comes out is not the lost share.
+    """
+    shares = released_shares.gather(revision, group, own, released, keys)
+    place = group.agents.index(lost) + 1
+    worked_out = shares_combine.work_out(group.threshold, [share.values for share in shares.values()], place)
+    if share_text.hash_values(worked_out) != lost.share_digest:
+        raise ShareMismatch("the reconstructed share does not match its published digest")
+    share = replace(own, agent_id=successor.agent_id, values=worked_out)
+    if not share.wrapped:
+        return share
+    # Not at the top: agents of keys from files load nothing of it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+
+    session_key = wrapped_key_open.open_proven(own, keys.wrapping_key)
+    return wrapped_key_open.readdress(share, session_key, successor.agent_id, successor.wrapping_certificate)

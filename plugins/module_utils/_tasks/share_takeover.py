@@ -1,0 +1,125 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A successor takes the shares of a leaving agent over: on its own machine, with its own keys.
+
+1. The handover is signed by an agent whom the record names: the leaving one, or for a lost one a colleague.
+2. Each share opens with the successor's key, and is the one whose digest the record has published.
+3. The successor signs for those. What does not agree is named, and stays with the leaving agent.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyopsError,
+    RecoveryError,
+    ShareMismatch,
+    SignatureInvalid,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
+    handed_shares,
+    new_share_takeover,
+    successions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
+    HandedShare,
+    Handover,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
+    TakenShare,
+    sign_takeover,
+)
+
+#: Options of the keys that open shares.
+_OPENING = ("encryption_key", "wrapping_key")
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring.
+
+    Relay in: ``{"predecessor_id", "handovers": [base64], "records": {key ID: [base64]}}``; out: ``{"takeovers":
+    [base64]}``, one for each handover of which something is taken. In the step ``identify``: ``{"agent_id"}``. In the
+    step ``take_over_group`` more (new_share_takeover.py).
+    """
+    params, relay = task.params, task.relay
+    with keys_of_agent.opened(params) as keys:
+        if task.step == "identify":
+            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
+        known = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
+        if task.step == "take_over_group":
+            # A token is used by the one process that has logged in.
+            on_token = any(params[name] and reference.is_token(params[name]) for name in _OPENING)
+            return new_share_takeover.run(relay, known, keys, 1 if on_token else process_pool.count_processes())
+        signed, results = [], []
+        for text in relay["handovers"]:
+            envelope = canonical.decode(text)
+            taken, problems = _take(envelope, relay["predecessor_id"], known, keys)
+            results += [{**_make_row(share), "changed": True, "problem": None} for share in taken]
+            results += [{**_make_row(share), "changed": False, "problem": str(error)} for share, error in problems]
+            if taken:
+                shares = [TakenShare(*share.place, share.digest) for share in taken]
+                signed.append(sign_takeover(keys.agent_id, relay["predecessor_id"], shares, keys.signing_key))
+    return FlowResult(bool(signed), results, relay={"takeovers": [canonical.encode(envelope) for envelope in signed]})
+
+
+def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
+    read = (revisions.read(canonical.decode(text), key_id) for text in texts)
+    return {revision.number: revision for revision in read}
+
+
+def _take(
+    envelope: bytes, predecessor_id: str, known: dict[str, dict[int, record.Record]], keys: release.AgentKeys
+) -> tuple[list[HandedShare], list[tuple[HandedShare, KeyopsError]]]:
+    taken: list[HandedShare] = []
+    problems: list[tuple[HandedShare, KeyopsError]] = []
+    handover = Handover.read_unverified(envelope)
+    if isinstance(handover.successor, NewGroup):
+        return taken, problems
+    for share in handover.shares:
+        try:
+            revision, group, leaving = _find_place(share, predecessor_id, known)
+            _require_signed(envelope, group)  # 1
+            _check_self(handover.successor, keys)
+            handed_shares.check_handed(share, revision, leaving, keys, handover.successor)  # 2
+            taken.append(share)
+        except (RecoveryError, FormatError) as error:
+            problems.append((share, error))
+    return taken, problems
+
+
+def _find_place(
+    share: HandedShare, agent_id: str, known: dict[str, dict[int, record.Record]]
+) -> tuple[record.Record, record.RecordedGroup, record.RecordedAgent]:
+    """The revision and group that a share is of, and the leaving agent there."""
+    revision = known.get(share.key_id, {}).get(share.record)
+    for group in revision.groups if revision else ():
+        for agent in group.agents:
+            if revision and (group.name, agent.agent_id) == (share.group, agent_id):
+                return revision, group, agent
+    raise ShareMismatch("the vault has no such revision with the leaving agent in that group")
+
+
+def _require_signed(envelope: bytes, group: record.RecordedGroup) -> None:
+    if not any(successions.read_word(envelope, agent.signing_certificate) for agent in group.agents):
+        raise SignatureInvalid("no agent of the group has signed this handover")
+
+
+def _check_self(successor: Successor, keys: release.AgentKeys) -> None:
+    """Raise ShareMismatch unless the handover names this agent, by both keys."""
+    ids = (successor.agent_id, key_id_of_certificate(successor.signing_certificate))
+    if (successor.name, *ids) != (keys.name, keys.agent_id, keys.signer_id):
+        raise ShareMismatch(f"the handover is for the agent {successor.name!r} with other keys than these")
+
+
+def _make_row(share: HandedShare) -> dict:
+    return {"key_id": share.key_id, "record": share.record, "group": share.group}

@@ -1,0 +1,118 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Certificates signed with an authority's key, which is a file on this host or lies on a token.
+
+1. Every request is checked against the authority's limits (_ca/authority.py) and against the keys that were revoked as
+   compromised, before anything is signed. In check mode that is all.
+2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due.
+
+If the default directory of the records is read-only, step 2 is left out with a warning.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import Authority, make_links
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    IssuerRefused,
+    OptionError,
+    note_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    note_missing_library(error)
+
+
+def run(task: HostTask) -> FlowResult:
+    """See the module's docstring."""
+    params = task.params
+    if not 1 <= params["days"] <= 36500:
+        raise OptionError("days: it must be 1 to 36500")
+    authority = Authority(safe_files.read_file(params["certificate"], follow_links=True), params.get("extensions", ()))
+    if params["crl_url"] and not authority.may_sign_crls:
+        raise OptionError("crl_url: the CA certificate lacks the key usage cRLSign; reissue it, or omit crl_url")
+    records = Records(params["records"], params["certificate"], authority.key_id)
+    warnings = _check_records(records, params)
+    writes = not (task.check_mode or warnings)
+    with personal_keys.opened(params, ["key"]) as (key,):
+        authority.check_key(key)
+        with records.locked() if writes else contextlib.nullcontext():
+            crl = Crl(authority, records, params["crl_days"])
+            revocations = records.read_revocations()
+            crl.check_complete(revocations)
+            builders, errors = _make_builders(authority, params, list(revocations.values()))  # 1
+            signed = {
+                number: certificate_signature.sign(builder, key)
+                for number, builder in builders.items()
+                if not task.check_mode
+            }
+            refreshes = writes and authority.may_sign_crls and crl.is_due(revocations)
+            if writes:  # 2
+                records.add_issued(signed.values())
+            if refreshes:
+                crl.write(revocations, key)
+    rows = [
+        {**_make_row(signed.get(number), authority), **({"error": errors[number]} if number in errors else {})}
+        for number in range(len(params["requests"]))
+    ]
+    return FlowResult(bool(builders) or refreshes, rows, warnings=warnings)
+
+
+def _check_records(records: Records, params: dict) -> list[str]:
+    """A warning if nothing can be recorded; an error if the task relies on the records."""
+    try:
+        records.check_writable()
+    except FileError as error:
+        if params["records"] or params["crl_url"]:
+            raise FileError(f"records: {error}") from error
+        return [
+            f"The CA does not record what it issues and cannot revoke ({error}). Set records to a writable directory"
+        ]
+    return []
+
+
+def _make_builders(
+    authority: Authority, params: dict, revocations: list[Revocation]
+) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
+    """By the number of its CSR, each certificate to sign, and each refusal."""
+    compromised = {one.key_id: one for one in revocations if one.reason == KEY_COMPROMISE}
+    links, builders, errors = make_links(params), {}, {}
+    for number, pem in enumerate(params["requests"]):
+        try:
+            key_id, builder = authority.certificate(pem, params["days"], links)
+            if key_id in compromised:
+                raise IssuerRefused(
+                    f"the key {key_id[:16]}... was revoked as compromised at {compromised[key_id].revoked_at}, and is "
+                    "never certified again; replace the key"
+                )
+            builders[number] = builder
+        except IssuerRefused as error:
+            if params["on_refusal"] == "fail":
+                raise IssuerRefused(f"requests[{number}]: {error}") from error
+            errors[number] = str(error)
+    return builders, errors
+
+
+def _make_row(certificate: x509.Certificate | None, authority: Authority) -> dict:
+    """The certificate with the chain above it; verifiers have the root already."""
+    above = [issuer for issuer in authority.chain if issuer.issuer != issuer.subject]
+    issued = "".join(map(_write_pem, [certificate, *above])) if certificate else None
+    return {"issued": issued, "issued_by": _write_pem(authority.chain[0])}
+
+
+def _write_pem(certificate: Any) -> str:
+    return str(certificate.public_bytes(serialization.Encoding.PEM).decode())

@@ -1,0 +1,93 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The status of an archive: it reads the vault and the inventory, contacts no host, and does not change the vault."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, key_lookup, screen, status_data
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
+
+_BEGINNING = f'{{"format": "{status_data.FORMAT}"'.encode()
+
+
+@pause_collector()
+def run(task: ControllerTask) -> dict:
+    """The result of archive_status.
+
+    Raises:
+        OptionError: there are archived keys and no recovery groups, or ``dest`` is another file.
+        ObjectNotFound: no key matches ``find``.
+    """
+    find, dest, hosts = task.params["find"], task.params["dest"], frozenset([*task.hosts, "localhost"])
+    try:
+        survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
+        if survey.keys and not task.params["recovery_groups"]:
+            raise OptionError(
+                "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"
+            )
+        matches = key_lookup.find_keys(survey, find) if find else []
+        events = activity.read_events(task.vault, [found.key.key_id for found in matches])
+        status = status_data.read_status(task.vault, survey, events, hosts, task.inventory)
+    except VaultForbidden as error:
+        raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
+    task.log.remember_head(event_log.read_head(task.vault))
+    alarms = status_data.read_alarms(task.vault, survey, events) if matches or dest else {}
+    rows = _describe_matches(matches, survey, hosts, events, alarms)
+    if dest:
+        everything = (key_lookup.describe_key(found, survey.roster, hosts, alarms) for found in survey.keys.values())
+        _write(os.path.abspath(dest), {**status, "keys": rows or list(everything)}, task.check_mode)
+    lost = sum(found.needs_attention for found in matches or survey.keys.values())
+    return {
+        "changed": bool(dest),
+        "not_recoverable": lost,
+        "status": status,
+        "results": rows,
+        "lines": screen.write_keys(rows) if rows else screen.write_summary(status),
+    }
+
+
+def _describe_matches(
+    matches: Sequence[Recoverability],
+    survey: Survey,
+    hosts: frozenset[str],
+    events: Sequence[Event],
+    alarms: Mapping[str, str],
+) -> list[dict]:
+    histories = key_lookup.list_histories((found.key.key_id for found in matches), events)
+    return [
+        {
+            **key_lookup.describe_key(found, survey.roster, hosts, alarms),
+            "certificates": key_lookup.describe_certificates(found.key),
+            "history": histories[found.key.key_id],
+        }
+        for found in matches
+    ]
+
+
+def _write(path: str, status: dict, check_mode: bool) -> None:
+    """Only an earlier status is replaced: a mistyped path must not cost a vault or a key."""
+    try:
+        with open(path, "rb") as existing:
+            is_free = existing.read(len(_BEGINNING)) in (b"", _BEGINNING)
+    except FileNotFoundError:
+        is_free = True
+    except OSError as error:
+        raise OptionError(f"dest: {path}: {error.strerror}; choose a writable path") from error
+    if not is_free:
+        raise OptionError(f"dest: {path} exists and is not a status file; choose another path")
+    if not check_mode:
+        safe_files.replace_all([NewFile(path, json.dumps(status).encode() + b"\n", 0o600)])

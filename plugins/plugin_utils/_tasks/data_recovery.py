@@ -1,0 +1,157 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of decrypting data. With keys at hand the host does it all, and no vault is needed.
+
+With a request, the keys are opened on the host. As in key_recovery.py, records, sealed keys and approvals pass here,
+all of it ciphertext or public; nothing of the data comes back but counts and reasons.
+
+A folder that is sealed already is compared with the event log: its summary is the one of the newest event of this
+request, so nobody writes another one unseen who has the requester's key, and not the vault. Where the log names it, the
+requester may have another key since.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    DataError,
+    FormatError,
+    OptionError,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    approving_agents,
+    stored_requests,
+    vault_contents,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_recovery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Events that are read at once.
+_FIRST_LOOK, _LONGEST_LOOK = 64, 1024
+_OUTCOME = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list, "failed": int}
+
+
+def run(task: ControllerTask) -> dict:
+    """Decrypt on the host; with a request, carry what its keys take, write the event, and end the request.
+
+    Raises:
+        OptionError: options that do not belong together.
+    """
+    request_id, keys = task.params["request_id"], task.params["keys"]
+    if (request_id is None) == (keys is None):
+        raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
+    if request_id is None:
+        return _fail_if_wanted(task, dict(task.call(None).raw))
+    if task.vault is None or task.params["seal"] is None:
+        raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
+    return _fail_if_wanted(task, _decrypt_requested(task, request_id))
+
+
+def _fail_if_wanted(task: ControllerTask, result: dict) -> dict:
+    """The result, which fails when something was not decrypted and ``on_failure`` says so."""
+    failed = sum(row["failed"] for row in result["results"])
+    if not failed or task.params["on_failure"] != "fail":
+        return result
+    items = sum(row["items"] for row in result["results"])
+    source, first = next((row["src"], failure) for row in result["results"] for failure in row["failures"])
+    place = f"{source}, {first['item']}" if first["item"] else source
+    reason = first["detail"] if first["detail"].startswith(source) else f"{place}: {first['detail']}"
+    message = f"{failed} of {items} items were not decrypted; the first: {reason}. See results for all of them"
+    return {**result, "failed": True, "error_class": DataError.__name__, "msg": message}
+
+
+def _decrypt_requested(task: ControllerTask, request_id: str) -> dict:
+    """Carry what the request's keys take, write the event, and end the request; returns the host's result."""
+    request_id = check_id(request_id, "request_id")
+    with task.log.refusals_recorded("recover_data", []):
+        key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
+    task, unread = key_recovery.take_approval_files(task, request_id)
+    with task.log.refusals_recorded("recover_data", key_ids), key_recovery.naming_damaged(unread):
+        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
+        reply = task.call("decrypt", {"keys": key_recovery.remove_layers(task, known.keys)})
+        outcome = _check(task, reply.relay)
+        warnings = _compare_with_log(task.vault, request_id, outcome)
+        used = approving_agents.list_event_keys(outcome["keys"], known) if outcome["unclosed"] else []
+        warnings += approving_agents.warn_of_former(task.vault, outcome["keys"] if used else [], known)
+        used += [(key_id, "not recovered") for key_id in key_ids if key_id not in dict(used)]
+    if outcome["unclosed"] and not task.check_mode:
+        detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
+        task.log.write("recover_data", "success", used, detail)
+        # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
+        task.call("close")
+    return add_warnings(reply.raw, [*warnings, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
+
+
+def _compare_with_log(vault: Vault, request_id: str, outcome: dict) -> list[str]:
+    """Warnings, when the log has no event of a summary that was sealed by an earlier run.
+
+    Raises:
+        StateError: the newest event of this request names another summary, or there is none of a summary that another
+            key than the requester's has signed.
+    """
+    if not outcome["summary"]:  # check mode, before anything is sealed
+        return []
+    logged = _find_summary_in_log(vault, request_id)
+    if logged is None and outcome["other_signer"]:
+        raise StateError(
+            f"the summary is signed by another requester's key ({outcome['other_signer'][:16]}...), and the event "
+            "log does not record it; specify that key and its certificate, or create a new request"
+        )
+    if logged is None:
+        return [] if outcome["unclosed"] else [f"the event log has no event for summary {outcome['summary']}"]
+    if logged != outcome["summary"]:
+        raise StateError(
+            f"the directory's summary does not match the event log: it was sealed as {logged}, but summary.json is "
+            f"{outcome['summary']}, so it has been replaced. To decrypt again, create a new request"
+        )
+    return []
+
+
+def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
+    """The digest in the newest event of this request, looked for from the log's end to the event of asking."""
+    high, size = event_log.read_head(vault).number, _FIRST_LOOK
+    sealed, asked = _write_detail(request_id, ""), f"request {request_id}:"
+    while high > 0:
+        names = [paths.event(number) for number in range(high, max(0, high - size), -1)]
+        objects = vault.read(names)
+        for event in event_statement.parse_all(map(objects.get, names)):
+            what = (event.action, event.outcome)
+            if what == ("recover_data", "success") and event.detail.startswith(sealed):
+                return event.detail[len(sealed) :].partition(",")[0]
+            if what == ("request", "success") and event.detail.startswith(asked):
+                return None
+        high, size = high - size, min(2 * size, _LONGEST_LOOK)
+    return None
+
+
+def _write_detail(request_id: str, summary: str) -> str:
+    return f"request {request_id}: summary {summary}"
+
+
+def _check(task: ControllerTask, outcome: Any) -> dict:
+    """What the host says, when it has its form: it goes into a log that others read.
+
+    Raises:
+        FormatError: it has another.
+    """
+    outcome = (
+        {"other_signer": "", **outcome} if isinstance(outcome, dict) else outcome
+    )  # it comes with what was sealed before
+    canonical.check_fields(outcome, _OUTCOME, "the host's reply")
+    if outcome["other_signer"]:
+        check_digest(outcome["other_signer"])
+    if outcome["failed"] < 0:
+        raise FormatError("the host's reply: the number of failed items is negative")
+    if not task.check_mode:
+        check_digest(outcome["summary"])
+    return outcome

@@ -1,0 +1,135 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Ask the agents of some keys to destroy their archive or the shares without a layer, or to lift a hold."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
+    destroyed_archives,
+    key_history,
+    key_summary,
+    records,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import NamedShares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Keys whose records are read at once.
+_KEYS = 500
+
+
+def run(task: ControllerTask) -> dict:
+    """Make a decision, which counts when a quorum has approved it."""
+    params = task.params
+    purpose = params["purpose"]
+    key_ids, warnings = _choose_keys(task)
+    targets = _make_targets(task.vault, key_ids, purpose)
+    if not any(target.sealed_keys for target in targets):
+        raise OptionError(
+            "purpose: no share of these keys can be destroyed yet; run the playbook protect first, which adds the "
+            "missing layers "
+            "(docs/reference/agents.md explains which shares are kept)"
+        )
+    try:
+        certificate = read_certificate(params["signing_certificate"], "signing_certificate", times.now())
+        expires = times.write_time(times.now() + times.parse_duration(params["expires_in"], "expires_in"))
+        decision = decision_statement.make(purpose, targets, params["reason"], expires, certificate)
+    except FormatError as error:
+        raise OptionError(str(error)) from error
+    signing_key = read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
+    decision_id, envelope = decision.make_id(), decision.sign(signing_key)
+    decision_statement.verify(envelope, decision_id)  # key and certificate belong together
+    if not task.check_mode:
+        detail = f"decision {decision_id}: {params['reason']}"
+        task.log.write(purpose, "success", [(target.key_id, "asked for") for target in targets], detail)
+        decisions.create(task.vault, decision_id, envelope, targets)
+    owners = sorted({target.key_owner for target in targets})
+    return {
+        "changed": True,
+        "decision_id": None if task.check_mode else decision_id,
+        "key_count": len(targets),
+        "key_owners": owners,
+        "summary": key_summary.summarize(task.vault, dict.fromkeys(key_ids, purpose)),
+        "warnings": warnings,
+    }
+
+
+def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
+    targets: list[Target] = []
+    shares = NamedShares(vault) if purpose == "protect" else None
+    for start in range(0, len(key_ids), _KEYS):
+        sound, present = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
+        holds = decisions.read_holds(vault, present)
+        named = shares.find(sound, present) if shares else {}
+        for key_id, revisions in present.items():
+            if not revisions:
+                raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}")
+            going = named[key_id] if shares else tuple(sorted({revision.sealed_key for revision in revisions}))
+            targets.append(Target(key_id, revisions[-1].key_owner, going, len(holds[key_id])))
+    return targets
+
+
+def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
+    """The keys, and a warning about those of the owner that the decision cannot be about.
+
+    Raises:
+        OptionError: it cannot be about a key that was named.
+    """
+    named, owner = task.params["keys"], task.params["key_owner"]
+    if task.params["purpose"] == "protect" and not named and not owner:
+        return _list_open(task.vault), []
+    key_ids = sorted(key_history.choose_keys(task.vault, named, owner))
+    reasons = _find_reasons_against(task, key_ids)
+    if not named:
+        written_off = write_offs.read(task.vault, records.read_valid(task.vault, key_ids))
+        reasons.update(dict.fromkeys(written_off, "written off, so no quorum can decide about it"))
+    chosen = [key_id for key_id in key_ids if key_id not in reasons]
+    left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]
+    if left_out and (named or not chosen):
+        text = f"keys: the decision cannot include {len(left_out)} of these keys: {', '.join(left_out[:5])}"
+        raise OptionError(f"{text}. Leave them out, or release their holds first")
+    return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"] if left_out else []
+
+
+def _find_reasons_against(task: ControllerTask, key_ids: Sequence[str]) -> dict[str, str]:
+    """Why some of the keys can neither be destroyed, nor their holds be lifted."""
+    held = decisions.find_held(task.vault, key_ids)
+    if task.params["purpose"] == "lift_hold":
+        return {key_id: "there is no hold on it" for key_id in key_ids if key_id not in held}
+    gone = dict.fromkeys(sorted(destroyed_archives.find(task.vault, key_ids)), "already destroyed")
+    if task.params["purpose"] == "protect":  # the archive stays, so it may be held
+        return gone
+    return {**{key_id: f"held: {'; '.join(reasons)}" for key_id, reasons in held.items()}, **gone}
+
+
+def _list_open(vault: Vault) -> list[str]:
+    """Every key that opens without a post-quantum key; and the others of which shares can go, which some may share a
+    statement with.
+
+    Raises:
+        ObjectNotFound: there is none that opens so.
+    """
+    coverage, shares = layer_coverage.Coverage(vault), NamedShares(vault)
+    lying_open: set[str] = set()
+    more: set[str] = set()
+    for every, present in current_revisions.walk_present(vault):
+        sound = {key_id: every[key_id] for key_id in present}
+        lying_open.update(coverage.find_open(sound))
+        more.update(key_id for key_id, going in shares.find(sound, present).items() if going)
+    if not lying_open:
+        raise ObjectNotFound("purpose: every key is already protected")
+    return sorted(lying_open | more)

@@ -1,0 +1,48 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The owner keeps the receipt of a deposit, and learns which keys the escrow agency does not have yet."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import DepositReceipt
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import CURRENT, assess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_verification import read_depositor
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+
+
+def run(task: ControllerTask) -> dict:
+    """Store the receipt; list the group's keys that are not current in its deposit."""
+    certificate = read_depositor(task.params["certificate"], "certificate")
+    content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
+    receipt = DepositReceipt.verify(content, certificate)
+    name = deposits.hash_group(receipt.group)
+    is_new = content not in numbered.read(task.vault, paths.deposit_receipt, [name])[name]
+    survey = read_survey(task.vault, task.params["recovery_groups"])
+    if not survey.keys:
+        raise OptionError("vault: contains no records; specify the vault that the deposit was written from")
+    if is_new and not task.check_mode:
+        detail = f"group {receipt.group}: {receipt.keys} keys, deposited {receipt.deposited}, digest {receipt.digest}"
+        task.log.write("deposit", "success", detail=f"receipt of {detail}")  # first, as with an approval
+        numbered.add(task.vault, paths.deposit_receipt, {name: lambda dummy: content})
+    about = {"group": receipt.group, "deposited": receipt.deposited, "key_count": receipt.keys}
+    return {"changed": is_new, **about, "results": list_lacking(survey, deposits.read(task.vault, receipt))}
+
+
+def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[dict]:
+    """A row for each key of the group that is not current in this deposit."""
+    rows = []
+    for key_id, found in survey.keys.items():
+        state = assess(found.key, survey.roster, [deposit]).deposits.get(deposit.group, CURRENT)
+        if state != CURRENT:
+            latest = found.key.revisions[-1]
+            about = {"key_owner": latest.key_owner, "host": latest.host, "key": latest.place}
+            rows.append({"key_id": key_id, **about, "archived": latest.created, "state": state})
+    return rows

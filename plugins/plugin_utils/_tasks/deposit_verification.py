@@ -1,0 +1,102 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An escrow agency verifies a deposit on its own machine, without the owner's vault, and signs a receipt for it.
+
+1. The manifest is signed with the certificate that the owner has handed over in person.
+2. Every object is what the manifest says, and every key has its sealed key and all shares of the group.
+"""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    DigestMismatch,
+    FormatError,
+    ObjectNotFound,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import (
+    DepositReceipt,
+    Manifest,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+
+
+def run(task: ControllerTask) -> dict:
+    """Verify the deposit in the option ``vault``; write the receipt."""
+    params = task.params
+    certificate = read_depositor(params["depositor_certificate"], "depositor_certificate")
+    envelope = task.vault.read([paths.MANIFEST]).get(paths.MANIFEST)
+    if envelope is None:
+        raise ObjectNotFound(
+            "vault: this is not a deposit; it has no manifest. Have the owner write it with escrow_deposit"
+        )
+    manifest = Manifest.verify(envelope, certificate)  # 1
+    if deposits.digest_of(task.vault) != (manifest.objects, manifest.digest):  # 2
+        raise DigestMismatch(
+            "vault: the deposit does not match its manifest: something was changed, added or lost in transit. Have "
+            "the owner send it again"
+        )
+    owners = _check_keys(task, manifest)
+    receipt = _write_receipt(task, manifest)
+    about = {
+        "group": manifest.group,
+        "created": manifest.created,
+        "key_count": manifest.keys,
+        "digest": manifest.digest,
+    }
+    return {"changed": receipt, **about, "key_owners": sorted(owners), "left_out": list(manifest.left_out)}
+
+
+def read_depositor(pem: str, option: str) -> bytes:
+    """DER of a certificate in an option. It may have expired: deposits outlive certificates.
+
+    Raises:
+        OptionError: it is none.
+    """
+    try:
+        return read_certificate(pem, option, None)
+    except FormatError as error:
+        raise OptionError(str(error)) from error
+
+
+def _check_keys(task: ControllerTask, manifest: Manifest) -> set[str]:
+    """The owners of all keys; raises ObjectNotFound when one of them could not be opened from here."""
+    owners: set[str] = set()
+    for dummy, present in current_revisions.walk_present(task.vault):
+        for key_id, revisions in present.items():
+            own = [item for item in revisions if any(group.name == manifest.group for group in item.groups)]
+            if not own or len(records.list_intact(task.vault, own)) != len(own):
+                raise ObjectNotFound(
+                    f"key {key_id[:16]}... is incomplete in this deposit; have the owner write a new deposit"
+                )
+            owners.update(item.key_owner for item in own if isinstance(item, Record))
+    return owners
+
+
+def _write_receipt(task: ControllerTask, manifest: Manifest) -> bool:
+    dest = task.params["receipt"]
+    if not os.path.isabs(dest):
+        raise OptionError("receipt: is not an absolute path")
+    signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
+    existing = safe_files.read_existing(dest, 1024 * 1024)
+    earlier = DepositReceipt.list_unverified([existing.content] if existing else [])
+    if any((each.digest, each.deposited) == (manifest.digest, manifest.created) for each in earlier):
+        return False
+    if existing:
+        raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; choose another path")
+    if not task.check_mode:
+        now = times.write_time(times.now())
+        receipt = DepositReceipt(manifest.group, now, manifest.created, manifest.keys, manifest.digest)
+        safe_files.replace_all([safe_files.NewFile(dest, receipt.sign(signing_key), mode=0o644)])
+    return True

@@ -1,0 +1,214 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of key_rotation_info: which keys are due, and why.
+
+Read: the host describes its keys, their successors, predecessors and certificates; the vault says since when each key
+exists, and an ACME server when it wants a certificate renewed. Decide: rotation_decisions.py. Nothing is written.
+"""
+
+from __future__ import annotations
+
+import datetime
+import time
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import KeyHistory, Wish
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
+
+#: Whoever gave the moment ``before`` may have another clock; so long it is waited for.
+_CLOCKS_DIFFER = datetime.timedelta(seconds=5)
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of key_rotation_info."""
+    wish = _read_wish(task)
+    host_states.require_in_service(task.vault, task.host)
+    reply = task.call("look")
+    rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
+    # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
+    if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
+        raise explain_missing(task.vault.place.partition(" ")[2])
+    history = _read_history(task, rows)
+    rows, unanswered = _ask_acme_servers(task, rows, wish)
+    results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
+    results = _hold_shared(task, results, history)
+    remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, history)]
+    remarks += _keep_unrecoverable(task, rows, results)
+    result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
+    result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
+    warnings = [*(reply.raw.get("warnings") or []), *remarks, *unanswered]
+    return {**result, "warnings": warnings} if warnings else result
+
+
+def _ask_acme_servers(task: ControllerTask, rows: list[dict], wish: Wish) -> tuple[list[dict], list[str]]:
+    if not any(item["acme"] for item in task.params["keys"]):
+        return rows, []
+    # Here, so that a play without an ACME issuer loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
+
+    return renewal_information.add_windows(rows, task.params["keys"], wish.now)
+
+
+def _hold_shared(task: ControllerTask, results: list[dict], history: KeyHistory) -> list[dict]:
+    risky = [
+        rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned
+        for row, item in zip(results, task.params["keys"])
+    ]
+    if task.vault is None or not any(risky):
+        return results
+    hosts = set(task.hosts) - {task.host}
+    others = {host: keys for host, keys in places.find_everywhere(task.vault, hosts).items() if host in hosts}
+    return [rotation_decisions.hold_shared(row, others) if is_risky else row for row, is_risky in zip(results, risky)]
+
+
+def _keep_unrecoverable(task: ControllerTask, rows: list[dict], results: list[dict]) -> list[str]:
+    """Clear ``retire`` for the predecessors that private_key would refuse to remove, and return a warning for each."""
+    due = {}
+    removals = []
+    for item, row, result in zip(task.params["keys"], rows, results):
+        for old, planned in zip(row["old"], result["old"]):
+            if not planned["retire"]:
+                continue
+            due[old["key"]] = planned
+            removals.append(
+                Removal(
+                    key=old["key"],
+                    key_id=old["key_id"],
+                    reason="it is an old key whose retention period has passed",
+                    sealed_key=old["archived"],
+                    is_signing_key=row["usage"] in SIGNING,
+                    is_waived=item["destroy_unarchived"],
+                )
+            )
+    refusals = removal_check.find_refusals(task.vault, task.params["recovery_groups"], removals)
+    for key in refusals:
+        due[key]["retire"] = False
+    return [str(refusal) for refusal in refusals.values()]
+
+
+def _find_named(task: ControllerTask, reply: HostReply, rows: list[dict], key_ids: list[str]) -> dict[str, bool]:
+    """Whether each key ID exists. One that was rotated already does, so that a command can be repeated."""
+    replaced = reply.relay.get("replaced") if isinstance(reply.relay, dict) else None
+    known = {key["key_id"] for row in rows for key in (row, *row["old"])}
+    known.update(map(str, replaced if isinstance(replaced, list) else ()))
+    others = [key_id for key_id in key_ids if key_id not in known]
+    if others and task.vault is not None:
+        objects = {path: key_id for key_id in others for path in (paths.record(key_id, 1), paths.signing_key(key_id))}
+        known.update(objects[path] for path in task.vault.read(objects))
+    return {key_id: key_id in known for key_id in key_ids}
+
+
+def _describe_lost(task: ControllerTask, reply: HostReply, results: Iterable[dict]) -> str | None:
+    """What to do about the keys that are lost; a lost key is not rotated."""
+    missing = [row["key"] for row in results if row["state"] == "missing"]
+    lost = {key: key_id for key, key_id in lost_keys.read_receipted(reply).items() if key in missing}
+    if missing and task.vault is not None:
+        lost.update(lost_keys.find_belonging(task.vault, task.host, missing, task.expected).named)
+    return lost_keys.write_message(task.vault, task.host, task.inventory, lost) if lost else None
+
+
+def _read_history(task: ControllerTask, rows: Iterable[dict]) -> KeyHistory:
+    """Since when each key exists, by this host's record of it or its entry in the signing register.
+
+    Many write to the vault: what somebody else wrote of a key counts for nothing. And nothing makes a key older than
+    its own file is, or it would be due for ever.
+    """
+    keys = {key["key_id"]: key for row in rows for key in (row, *row["old"]) if key["key_id"]}
+    if task.vault is None or not keys:
+        return KeyHistory()
+    revisions = records.walk(task.vault, keys)
+    entries = task.vault.read(paths.signing_key(key_id) for key_id in keys)
+    moments = {
+        key_id: [
+            *_find_archived_times(revisions[key_id], task.host, key["archived"]),
+            *_read_registered_time(entries.get(paths.signing_key(key_id))),
+        ]
+        for key_id, key in keys.items()
+    }
+    made = {
+        key_id: max(min(claimed), times.parse(keys[key_id]["modified"]))
+        for key_id, claimed in moments.items()
+        if claimed
+    }
+    return KeyHistory(
+        made, frozenset(key_id for key_id, series in revisions.items() if series), bans.find(task.vault, keys)
+    )
+
+
+def _find_archived_times(
+    series: Iterable[records.RevisionOrProblem], host: str, sealed_key: str
+) -> list[datetime.datetime]:
+    """When the host archived a key, by the records of the archive that its receipt names."""
+    own = [revision for revision in series if isinstance(revision, Record) and revision.host == host]
+    return [times.parse(revision.created) for revision in own if revision.sealed_key == sealed_key]
+
+
+def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
+    """The time of an entry in the register; none where it is no entry, which counts for nothing here."""
+    try:
+        value = canonical.loads(entry) if entry else None
+        return [times.parse(str(value.get("created")))] if isinstance(value, Mapping) else []
+    except FormatError:
+        return []
+
+
+def _read_wish(task: ControllerTask) -> Wish:
+    """The wish of a task of key_rotation_info.
+
+    Raises:
+        OptionError, PolicyError: an option, or the policy, is not as it must be.
+    """
+    params = task.params
+    before = _read_before(params["before"]) if params["before"] else None
+    now = times.now()
+    for option in ("ahead", "keep"):
+        if params[option] and not times.is_period(params[option]):
+            raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")
+    key_ids = frozenset(check_id(key_id, "key_ids") for key_id in params["key_ids"])
+    return Wish(
+        key_ids,
+        before,
+        times.find_period_end(now, params["ahead"]) - now,
+        now,
+        params["keep"] or "",
+        _read_policy(task),
+    )
+
+
+def _read_before(text: str) -> datetime.datetime:
+    """The moment, which has passed: a key that is made before it would be due again, on every run until it comes."""
+    try:
+        before = times.parse(text)
+    except FormatError as error:
+        raise OptionError(f"before: {error}") from error
+    ahead = before - times.now()
+    if ahead > _CLOCKS_DIFFER:
+        raise OptionError(
+            f"before: {text} is in the future (it is now {times.write_time(times.now())}), so keys would be rotated "
+            "again on every run until then; specify a time in the past"
+        )
+    time.sleep(max(ahead.total_seconds(), 0))
+    return before
+
+
+def _read_policy(task: ControllerTask) -> Any:
+    if task.policy is None:
+        return None
+    # Here, so that a play without a policy loads none of it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+
+    return policy_loading.load_policy(task.policy)

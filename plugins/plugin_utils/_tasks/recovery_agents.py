@@ -1,0 +1,347 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The entry file of recovery_agents: one round towards the inventory's recovery groups.
+
+1. Replies are stored.
+2. What has all its signatures is carried out, by the entry files of the single steps.
+3. The letters that are due are written, and all others withdrawn.
+4. What other credentials cannot find out is noted in the vault: absent agents, and the state of handovers.
+
+The vault has all the state, so a killed run is repeated. In check mode, replies and new objects go to a copy in memory.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    MissingLibrary,
+    ObjectNotFound,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+    DECLINED,
+    DONE,
+    FAILED,
+    STEPS,
+    Letter,
+    Step,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
+    replies,
+    retirement,
+    revision_retiring,
+    writing_off,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda import read_agenda
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.outbox import Outbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import Retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
+    handover_completion,
+    key_destruction,
+    share_protection,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+
+#: The event log's words, where they differ from those of letters.
+_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
+_OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
+_BACKUPS = "Earlier backups, deposits and letters still contain them."
+_NAMED_TWICE = (
+    "Old shares remain, because other records name them too. One of these records is forged, and no run can tell "
+    "which. Treat these keys as exposed to the former agents, and find out who has written to the vault."
+)
+_NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
+
+
+def run(task: ControllerTask) -> dict:
+    """The result of recovery_agents."""
+    options = task.params["recovery_groups"]
+    groups = list(map(DesiredGroup, parse_groups(options, task.params["minimum_threshold"], None), options))
+    directory = _choose_directory(task)
+    event_log.require_open(task.vault)
+    if task.check_mode:
+        task = replace(task, vault=PredictedVault(task.vault, {}))
+    work = _Round(task, groups)
+    outbox = Outbox(task.vault, directory, task.check_mode)
+    if directory:
+        work.take_replies(os.path.join(directory, "inbox"))
+    work.take_objections()
+    if not work.has_objection:
+        work.write_off()
+        work.complete_changes()
+        work.add_layers()
+        work.retire_revisions()
+        work.retire()
+    work.close_outdated()
+    work.note_alarms()
+    letters = work.write_letters(outbox)
+    work.note_agents()
+    return work.make_result(letters, outbox)
+
+
+def _choose_directory(task: ControllerTask) -> str | None:
+    """None: the letters travel only through the vault server."""
+    directory, (backend, dummy, location) = task.params["letters_dir"], task.vault.place.partition(" ")
+    if directory and not os.path.isabs(directory):
+        raise OptionError("letters_dir: is not an absolute path")
+    directory = directory or (os.path.join(os.path.dirname(location), "letters") if backend == "sqlite" else None)
+    for name in ("inbox", "outbox") if directory and not task.check_mode else ():
+        safe_files.make_private_folder(f"{directory}/{name}")
+    return directory
+
+
+def _read_unfreezing(task: ControllerTask) -> dict[str, Step]:
+    """Those of open letters, and the one that the task asks for."""
+    steps = (sent.letter.step for sent in mailbox.read_last_round(task.vault))
+    found = {step.key_id: step for step in steps if step.name == "unfreeze"}
+    if task.params["unfreeze"]:
+        key_id, reason = check_id(task.params["unfreeze"], "unfreeze"), task.params["reason"]
+        check_reason(reason)
+        contents = freezes.read_contents(task.vault, [key_id])[key_id]
+        if not contents:
+            raise ObjectNotFound(
+                f"unfreeze: key {key_id} is not frozen{suggest_stored(task.vault, 'freezes/', key_id)}"
+            )
+        found[key_id] = Step("unfreeze", freeze_id(key_id, contents), key_id=key_id, reason=reason)
+    return found
+
+
+class _Round:
+    """One run. ``_done`` has a sentence for each change that it made."""
+
+    def __init__(self, task: ControllerTask, groups: Sequence[DesiredGroup]) -> None:
+        self._task = task
+        self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
+        self._agenda = self._read()
+        self._has_new_letters = self._has_new_notes = self.has_objection = False
+        self._declines: list[tuple[Letter, str]] = []
+        self._done: list[str] = []
+        self._problems: list[str] = []
+        self._warnings: list[str] = []
+
+    def _make_task(self, **options: object) -> ControllerTask:
+        return replace(self._task, params={**self._task.params, **options})
+
+    def _log(self, action: str, outcome: str, keys: Iterable[tuple[str, str]], detail: str) -> None:
+        if not self._task.check_mode:
+            self._task.log.write(action, outcome, keys, detail)
+
+    def take_replies(self, inbox: str) -> None:
+        rejected: dict[str, str] = {}
+        used: set[str] = set()
+        declines: list[Reply] = []
+        for reply in replies.walk_inbox(self._task.vault, inbox, rejected):
+            self._done.append(f"{', '.join(map(os.path.basename, reply.files))}: {self._take(reply)}.")
+            used.update(reply.files)
+            declines += [reply] if reply.answer.outcome == DECLINED else []
+        for reply in declines:
+            self._declines.append((reply.sent.letter, reply.answer.reason))
+            if objection := replies.explain_objection(self._task.vault, reply):
+                rejected.update(dict.fromkeys(reply.files, objection))
+                self.has_objection = True
+        self._problems += [f"{path}: {reason}. Remove it from the inbox." for path, reason in rejected.items()]
+        for path in used - rejected.keys() if not self._task.check_mode else ():
+            safe_files.remove(path)  # its shares must not outlive those in the vault
+        if used:
+            self._agenda = self._read()
+
+    def _take(self, reply: Reply) -> str:
+        to, step, answer = reply.sent.letter.to, reply.sent.letter.step, reply.answer
+        reason = f" ({answer.outcome}: {answer.reason})" if answer.reason else ""
+        if replies.is_duplicate(self._task.vault, reply):
+            return f"duplicate; {to.name} has already answered this letter{reason}"
+        if (to, step) not in self._agenda.wanted:
+            return f"stale; {to.name} is no longer asked to {STEPS[step.name]}{reason}"
+        keys = [(key_id, f"agent {to.name}") for key_id in sorted(self._agenda.wanted[to, step].key_ids)]
+        action, outcome = _ACTIONS.get(step.name, step.name), _OUTCOMES[answer.outcome]
+        detail = f"{to.name} ({to.agent_id[:16]}) by letter {answer.letter_id[:12]} {step.subject_id} {answer.reason}"
+        self._log(action, outcome, [] if step.name == "prove" else keys, " ".join(detail.split()))
+        replies.store(self._task.vault, reply)
+        if answer.outcome == DONE:
+            del self._agenda.wanted[to, step]
+        return f"{to.name} was asked to {STEPS[step.name]}: {answer.outcome}"
+
+    def take_objections(self) -> None:
+        """Extend the wait of each retirement that an old agent has declined, by a file or through the server."""
+        if not self._agenda.revision_retirements:
+            return
+        answered = (sent for sent in mailbox.read_open(self._task.vault) if sent.state == DECLINED)
+        declines = [*self._declines, *((sent.letter, sent.answer.reason) for sent in answered if sent.answer)]
+        for letter, reason in declines:
+            for found in self._agenda.revision_retirements:
+                if revision_retiring.is_objection(found, letter):
+                    vault = self._task.vault
+                    self._done.append(
+                        revision_retiring.add_objection(vault, self._task.log, found, letter.to.name, reason)
+                    )
+                    self._agenda = self._read()
+
+    def write_off(self) -> None:
+        task = self._task
+        if task.params["write_off"]:
+            survey = self._agenda.survey
+            self._done += writing_off.write_off(
+                task.vault, task.log, survey, task.params["write_off"], task.params["reason"]
+            )
+            self._agenda = self._read()
+
+    def retire_revisions(self) -> None:
+        """Take the next step for each group that has lost its quorum."""
+        vault = self._task.vault
+        steps = len(self._done)
+        for found in self._agenda.revision_retirements:
+            if found.decision_id is None:
+                self._done.append(revision_retiring.ask(vault, self._task.log, found))
+            elif found.is_due:
+                self._destroy_revisions(found)
+            elif found.is_verified and not found.wait.is_started:
+                self._done.append(revision_retiring.start_wait(vault, self._task.log, found))
+        if len(self._done) > steps:
+            self._agenda = self._read()
+        if (
+            not self._task.check_mode
+            and not self._problems
+            and any(each.is_due for each in self._agenda.revision_retirements)
+        ):
+            self._problems.append(_NAMED_TWICE)
+
+    def _destroy_revisions(self, found: RevisionRetirement) -> None:
+        destroyer = self._find_destroyer()
+        if destroyer is None:
+            return
+        known_heads.require_current(self._task.vault, key_destruction.read_expected_heads(self._task.params))
+        everything = (revision for each in self._agenda.survey.keys.values() for revision in each.key.revisions)
+        done = revision_retiring.destroy(self._task.vault, destroyer, self._task.log, found, everything)
+        if done:
+            self._done.append(f"{done} {_BACKUPS}")
+
+    def note_alarms(self) -> None:
+        """Give alarms that only the log has a note, so that letters and recovery requests show them."""
+        logged = self._agenda.logged_alarms
+        archived = {key_id: logged[key_id] for key_id in logged.keys() & self._agenda.survey.keys.keys()}
+        self._has_new_notes |= alarms.add_logged(self._task.vault, archived)
+
+    def close_outdated(self) -> None:
+        """End the waits and the write-offs whose reason has gone."""
+        vault = self._task.vault
+        current = {found.decision_id for found in self._agenda.revision_retirements}
+        self._has_new_notes |= retirement_waits.close_others(vault, current)
+        self._done += writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
+
+    def note_agents(self) -> None:
+        vault = self._task.vault
+        survey = self._agenda.survey
+        revisions = [revision for found in survey.keys.values() for revision in found.key.revisions]
+        groups = self._task.params["recovery_groups"]
+        self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
+        self._has_new_notes |= absence_recording.record_proofs(vault, survey.roster)
+        handover_states.record(vault, survey.roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
+
+    def complete_changes(self) -> None:
+        while self._agenda.completions:
+            options = self._agenda.completions[0]
+            what = f"the replacement of {options['agent']}" if options["agent"] else f"the new group {options['group']}"
+            self._task.show(f"recovery_agents: completing {what}")
+            result = handover_completion.run(self._make_task(**options))
+            if not result["changed"]:
+                self._problems.append(f"Cannot complete {what}: {result.get('msg')}")
+                return
+            completed = {row["key_id"] for row in result["results"] if row["changed"]}
+            self._done.append(f"Completed {what} for {count_keys(len(completed))}.")
+            if self._task.check_mode:
+                return
+            self._agenda = self._read()
+
+    def add_layers(self) -> None:
+        groups = self._task.params["recovery_groups"]
+        if not any(agent["post_quantum_certificate"] for group in groups for agent in group["agents"]):
+            return
+        try:
+            added = sum(row["added"] for row in share_protection.run(self._task)["results"])
+        except MissingLibrary as error:
+            self._warnings.append(str(error))
+            return
+        if added:
+            self._done.append(f"Added the post-quantum layer to {added} share(s).")
+            self._agenda = self._read()
+
+    def retire(self) -> None:
+        while found := self._agenda.old_shares:
+            if not found.decision_id:
+                decision_id, envelope = retirement.sign(found.purpose, found.targets, retirement.REASONS[found.purpose])
+                keys = [(target.key_id, "asked for") for target in found.targets]
+                self._log(
+                    found.purpose, "success", keys, f"decision {decision_id}: {retirement.REASONS[found.purpose]}"
+                )
+                decisions.create(self._task.vault, decision_id, envelope, found.targets)
+            elif not (self._agenda.is_approved and self._destroy(found)) or self._task.check_mode:
+                return
+            self._agenda = self._read()
+
+    def _find_destroyer(self) -> Vault | None:
+        """Return the vault with the right to destroy; or report that the task has none."""
+        is_server = not self._task.vault.place.startswith("sqlite ")
+        vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
+        if vault is not None and vault.place == self._task.vault.place:
+            return vault
+        if _NO_DESTROYER not in self._problems:
+            self._problems.append(_NO_DESTROYER)
+        return None
+
+    def _destroy(self, found: Retirement) -> bool:
+        """Whether anything went."""
+        vault = self._find_destroyer()
+        if vault is None:
+            return False
+        task = self._make_task(decision_id=found.decision_id, purpose=found.purpose, certificate=None)
+        result = key_destruction.run(replace(task, vault=vault))
+        if count := sum(row["changed"] for row in result["results"]):
+            self._done.append(f"Destroyed the old shares of {count_keys(count)}. {_BACKUPS}")
+        return bool(count)
+
+    def write_letters(self, outbox: Outbox) -> list[dict]:
+        """Return a row for each open letter."""
+        letters, self._has_new_letters = outbox.write(self._agenda.wanted, self._agenda.optional)
+        return letters
+
+    def make_result(self, letters: list[dict], outbox: Outbox) -> dict:
+        agenda, check_mode = self._agenda, self._task.check_mode
+        problems = [*self._problems, *agenda.problems]
+        awaited = [row for row in letters if not row["optional"]]
+        if agenda.old_shares and not (awaited or problems or check_mode):
+            problems.append("Old shares remain, but none of today's agents can approve more. See the playbook status.")
+        codes = {} if check_mode else {what: spoken_code.write(digest) for digest, what in agenda.codes.items()}
+        lines = [f"{'(check mode) ' if check_mode else ''}{text}" for text in self._done]
+        lines += [f"Plan: {text}" for text in agenda.plan]
+        lines += outbox.describe(letters, codes)
+        converged = not (awaited or problems or agenda.completions)
+        lines += [*agenda.remarks, *problems, *(["The vault and the inventory agree."] if converged else [])]
+        changed = bool(self._done) or self._has_new_letters or self._has_new_notes
+        result = {"changed": changed, "converged": converged, "results": letters, "problems": problems}
+        return {**result, "codes": codes or None, "lines": list(map(show, lines)), "warnings": self._warnings}

@@ -1,0 +1,28 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller's half of revoked_certificates: each certificate gets its row, also if the CA cannot be used."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
+    make_row,
+    read_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+
+
+def run(task: ControllerTask) -> dict:
+    """The task's result; raises HostFailed, with ``results``, if a row has failed."""
+    certificates = read_certificates(task.params["certificates"])
+    try:
+        reply = task.call(None)
+    except HostFailed as error:
+        rows = [make_row(certificate, "failed", str(error)) for certificate in certificates]
+        raise HostFailed({**error.result, "results": rows}) from error
+    if problems := dict.fromkeys(row["problem"] for row in reply.results if row["state"] == "failed"):
+        message = f"not all certificates are revoked: {'; '.join(problems)}"
+        raise HostFailed({**reply.raw, "failed": True, "msg": message, "error_class": reply.relay})
+    return dict(reply.raw)

@@ -1,0 +1,72 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The list of an import is read as spreadsheets save it, and no message quotes it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_list
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+
+TEXT = 'file,owner,password\na.pfx,Jörg,"s3cret,;""€"\nb.pfx,,007\n'
+ROWS = [("a.pfx", "Jörg", 's3cret,;"€'), ("b.pfx", "", "007")]
+SEMICOLONS = 'File;Owner;Password\r\na.pfx;Jörg;"s3cret,;""€"\r\nb.pfx;;007\r\n'
+FORMS = {
+    **{name: TEXT.encode(name) for name in ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252")},
+    "Excel in Germany": SEMICOLONS.encode("cp1252"),
+    "sep=": f"sep=;\r\n{SEMICOLONS}".encode("utf-8-sig"),
+    "Unicode text": SEMICOLONS.replace(";", "\t").replace(",\t", ",;").encode("utf-16"),
+    "classic Mac": TEXT.replace("\n", "\r").encode(),
+    "title and empty rows": f"Old keys,,\n,,\n{TEXT}\n,,\n".encode(),
+    "PowerShell 5": (
+        '#TYPE X\n"password","note","file","owner"\n"s3cret,;""€","a\nb","a.pfx","Jörg"\n"007","","b.pfx",\n'
+    ).encode(),
+    "typed": 'file, owner, password\na.pfx , Jörg, "s3cret,;""€"\nb.pfx, , 007'.encode(),
+    "header repeated": TEXT.replace("b.pfx", "file,owner,password\nb.pfx").encode(),
+}
+
+
+def read(tmp_path: Path, content: bytes) -> list[import_list.Row]:
+    (tmp_path / "list.csv").write_bytes(content)
+    return import_list.read(str(tmp_path / "list.csv"))[0]
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_forms(tmp_path: Path, form: str) -> None:
+    assert [(row.file, row.owner, row.password) for row in read(tmp_path, FORMS[form])] == ROWS
+
+
+def test_lines_and_passwords(tmp_path: Path) -> None:
+    rows = read(tmp_path, b'Keys\nfile,owner,password,note\na,b, c ,"x\ny"\n\nd,e,"=""007"""\nf\n')
+    assert [(row.line, row.passwords) for row in rows] == [(3, [" c ", "c"]), (6, ['="007"', "007"]), (7, [""])]
+
+
+def test_a_no_break_space_makes_no_other_owner(tmp_path: Path) -> None:
+    (row,) = read(tmp_path, "file,owner,password\na.pfx,Anna\xa0Berg,a\xa0b\n".encode())
+    assert (row.owner, row.password) == ("Anna Berg", "a\xa0b")
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"",
+        b"a.pfx,anna,s3cret\n",
+        b"file,user,password\na.pfx,anna,s3cret\n",
+        b"file,owner,password\n",
+        b"file,owner,password,password\na.pfx,anna,s3cret,s3cret\n",
+        b"file,owner,password\na.pfx,anna,s3cret,s3cret\n",
+        b'file,owner,password\na.pfx,anna,"s3cret\nb.pfx,ben,s3cret\n',
+        b"\xef\xbb\xbffile,owner,password\na.pfx,anna,s3cret\xff\n",
+        b"PK\x03\x04s3cret",
+        b"$ANSIBLE_VAULT;1.1;AES256\n",
+    ],
+)
+def test_what_is_ambiguous_is_refused_without_quoting_it(tmp_path: Path, content: bytes) -> None:
+    with pytest.raises(OptionError) as caught:
+        read(tmp_path, content)
+    assert "s3cret" not in str(caught.value).replace(str(tmp_path), "")

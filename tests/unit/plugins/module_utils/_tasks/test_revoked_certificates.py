@@ -1,0 +1,193 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The records and the CRL of a CA, judged by openssl and certtool."""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+import multiprocessing
+import shutil
+import ssl
+import subprocess
+from pathlib import Path
+
+import authorities
+import pytest
+import story
+from authorities import Made, authority, verify
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    IssuerRefused,
+    OptionError,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates, signed_certificates
+
+
+@pytest.fixture(name="ca")
+def _ca(tmp_path: Path) -> Made:
+    return authority(tmp_path / "ca", days=90)
+
+
+def options_of(ca: Made) -> dict:
+    unset = dict.fromkeys(("key_passphrase", "key_pin", "records", "crl_url"))
+    return {**unset, "key": str(ca.key), "certificate": str(ca.certificate), "crl_days": 30}
+
+
+def request(ca: Made, name: str = "web") -> str:
+    return authorities.request(ca.folder.parent, name, "keyUsage=critical,digitalSignature")
+
+
+def sign(ca: Made, csr: str, **options: object) -> FlowResult:
+    params = {**options_of(ca), "requests": [csr], "days": 7, "on_refusal": "fail", **options}
+    return signed_certificates.run(HostTask(params))
+
+
+def issue(ca: Made, csr: str, **options: object) -> str:
+    return str(sign(ca, csr, **options).results[0]["issued"])
+
+
+def revoke(ca: Made, *certificates: str, check_mode: bool = False, **options: object) -> FlowResult:
+    params = {**options_of(ca), "certificates": certificates, "reason": "keyCompromise", **options}
+    return revoked_certificates.run(HostTask(params, check_mode))
+
+
+def states(done: FlowResult) -> list[tuple[str, bool]]:
+    return [(row["state"], row["changed"]) for row in done.results]
+
+
+def find_crl(ca: Made) -> Path:
+    (path,) = ca.folder.glob("ca-records/*/crl.pem")
+    return path
+
+
+def is_revoked(ca: Made, certificate: str) -> bool:
+    said = verify(ca.certificate, certificate, "-crl_check", "-CRLfile", str(find_crl(ca)))
+    assert "OK" in said or "certificate revoked" in said, said
+    return "OK" not in said
+
+
+def show_crl(ca: Made, *options: str) -> str:
+    return story.openssl("crl", "-in", find_crl(ca), "-noout", *options).decode()
+
+
+def test_only_the_revoked_certificate_is_rejected(ca: Made) -> None:
+    web, mail = issue(ca, request(ca)), issue(ca, request(ca, "mail"))
+    assert {path.read_text() for path in ca.folder.glob("ca-records/*/issued/*")} == {web, mail}
+    assert states(revoke(ca, web, check_mode=True)) == [("revoked", True)] and not is_revoked(ca, web)
+    digest = hashlib.sha256(ssl.PEM_cert_to_DER_cert(web)).hexdigest()
+    assert revoke(ca, web).results == [{"digest": digest, "state": "revoked", "changed": True, "problem": None}]
+    assert is_revoked(ca, web) and not is_revoked(ca, mail)
+    command = ["certtool", "--verify-crl", "--load-ca-certificate", str(ca.certificate), "--infile", str(find_crl(ca))]
+    subprocess.run(command, capture_output=True, check=True)
+    assert story.openssl("crl", "-inform", "DER", "-in", find_crl(ca).with_suffix(".der")) == find_crl(ca).read_bytes()
+    again = revoke(ca, web)
+    assert states(again) == [("revoked", False)] and not again.changed
+
+
+def test_the_signature_decides_whose_certificate_it_is(ca: Made, tmp_path: Path) -> None:
+    (tmp_path / "other").mkdir()
+    foreign = authorities.signed_by_openssl(authority(tmp_path / "other" / "ca"), request(ca))
+    assert states(revoke(ca, foreign)) == [("unknown", False)] and not (ca.folder / "ca-records").exists()
+    unrecorded = authorities.signed_by_openssl(ca, request(ca))
+    done = revoke(ca, foreign, unrecorded, ca.certificate.read_text())
+    assert states(done) == [("unknown", False), ("revoked", True), ("failed", False)]
+    assert show_crl(ca, "-text").count("Serial Number") == 1
+    with pytest.raises(OptionError):
+        revoke(ca, request(ca))
+
+
+def test_a_compromised_key_loses_all_certificates_and_gets_no_other(ca: Made) -> None:
+    csr = request(ca)
+    first = issue(ca, csr)
+    revoke(ca, first, reason="cessationOfOperation")
+    second = issue(ca, csr)
+    assert not is_revoked(ca, second)
+    assert states(revoke(ca, first)) == [("revoked", True)] and is_revoked(ca, second)
+    assert not revoke(ca, first, reason="cessationOfOperation").changed
+    assert show_crl(ca, "-text").count("Key Compromise") == 2
+    with pytest.raises(IssuerRefused):
+        issue(ca, csr)
+
+
+def test_the_crl_is_refreshed_long_before_it_expires(ca: Made, monkeypatch: pytest.MonkeyPatch) -> None:
+    start, numbers = times.now(), []
+    for days, due in ((0, True), (9, False), (11, True), (12, False)):
+        monkeypatch.setattr(times, "now", lambda days=days: start + datetime.timedelta(days=days))
+        assert revoke(ca).changed is due
+        numbers.append(int(show_crl(ca, "-crlnumber").partition("=")[2], 16))
+    assert numbers[0] == numbers[1] < numbers[2] == numbers[3]
+    assert revoke(ca, crl_days=7).extra["next_update"] == times.write_time(start + datetime.timedelta(days=19))
+
+
+def test_a_run_that_stopped_before_the_crl_is_completed(ca: Made, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_arguments: object) -> None:
+        raise FileError("the disk is full")
+
+    web = issue(ca, request(ca))
+    with monkeypatch.context() as patch:
+        patch.setattr(Crl, "write", fail)
+        assert states(revoke(ca, web)) == [("failed", False)]
+    assert states(revoke(ca, web)) == [("revoked", True)] and is_revoked(ca, web)
+
+
+def test_lost_records_make_no_certificate_valid_again(ca: Made) -> None:
+    csr = request(ca)
+    web = issue(ca, csr)
+    revoke(ca, web)
+    shutil.rmtree(find_crl(ca).parent / "revoked")
+    for attempt in (lambda: revoke(ca), lambda: issue(ca, csr)):
+        with pytest.raises(StateError):
+            attempt()
+    assert is_revoked(ca, web)
+
+
+def test_concurrent_runs_lose_no_revocation(ca: Made) -> None:
+    certificates = [issue(ca, request(ca, f"web{number}")) for number in range(6)]
+    runs = [multiprocessing.get_context("fork").Process(target=revoke, args=(ca, one)) for one in certificates]
+    for run in runs:
+        run.start()
+    for run in runs:
+        run.join()
+    assert all(is_revoked(ca, certificate) for certificate in certificates)
+
+
+def test_a_read_only_directory(ca: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Simulated, because root may write anywhere."""
+
+    def check_writable(path: str) -> None:
+        if path.startswith(str(ca.folder)):
+            raise safe_directories.explain_denied(path)
+
+    monkeypatch.setattr(safe_directories, "check_writable", check_writable)
+    done = sign(ca, request(ca))
+    web = done.results[0]["issued"]
+    assert done.warnings and "OK" in verify(ca.certificate, web) and not (ca.folder / "ca-records").exists()
+    assert states(revoke(ca, web)) == [("failed", False)]
+    assert states(revoke(ca, web, records=str(tmp_path / "records"))) == [("revoked", True)]
+    with pytest.raises(FileError):
+        sign(ca, request(ca), records=str(ca.folder / "records"))
+
+
+def test_a_ca_without_crl_sign_issues_and_cannot_revoke(tmp_path: Path) -> None:
+    ca = authority(tmp_path / "ca", keyUsage="critical,keyCertSign")
+    assert states(revoke(ca, issue(ca, request(ca)))) == [("failed", False)]
+    with pytest.raises(OptionError):
+        issue(ca, request(ca), crl_url="http://pki.example.com/ca.crl")
+
+
+def test_certificates_name_the_urls(ca: Made) -> None:
+    urls = {name: f"http://pki.example.com/{name}" for name in ("crl_url", "ca_issuers_url", "ocsp_url")}
+    shown = story.openssl("x509", "-noout", "-text", stdin=issue(ca, request(ca), **urls).encode()).decode()
+    assert f"CA Issuers - URI:{urls['ca_issuers_url']}" in shown and f"OCSP - URI:{urls['ocsp_url']}" in shown
+    assert urls["crl_url"] in shown.partition("CRL Distribution Points")[2]
+    with pytest.raises(OptionError):
+        issue(ca, request(ca), crl_url="pki.example.com/ca.crl")
