@@ -93,6 +93,7 @@ def explain_failure(result: dict) -> str:
 
 def sign_answer(own: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: dict) -> bytes:
     """The envelope of the answer."""
-    text, now = names.show(" ".join(reason.split()))[:500].strip(), times.write_time(times.now())
+    text = names.show(" ".join(reason.split()))[:500].strip()
+    now = times.write_time(times.now())
     answer = LetterAnswer(letter.make_id(), outcome, text, now, hash_contents(signed), own.read_certificate("signing"))
     return answer.sign(key)

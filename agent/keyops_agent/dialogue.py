@@ -31,7 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.perso
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from keyops_agent.directory import AgentDirectory, needs_pin
 
-_TRIES, _SHORTEST, _LONGEST_LINE = 3, 8, 1000
+_TRIES = 3
+_SHORTEST = 8
+_LONGEST_LINE = 1000
 _FORGOTTEN = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
 
 
@@ -148,7 +150,8 @@ def unlock(own: AgentDirectory, ring: KeyRing) -> dict:
 @contextmanager
 def counting() -> Iterator[Callable[[int], None]]:
     """Progress in one line of a terminal, which is erased afterwards."""
-    total, is_terminal = 0, sys.stderr.isatty()
+    total = 0
+    is_terminal = sys.stderr.isatty()
 
     def add(count: int) -> None:
         nonlocal total

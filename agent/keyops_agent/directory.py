@@ -72,7 +72,8 @@ def read(path: Path) -> AgentDirectory:
     """Raises OptionError if nobody has enrolled there."""
     if not (path / "signing.pem").is_file():
         raise OptionError(f"no agent has enrolled in {path}; name the directory with --dir, or run keyops-agent enrol")
-    noted, keys = read_yaml(path / "places.yml"), {}
+    noted = read_yaml(path / "places.yml")
+    keys = {}
     for kind, stem in KINDS.items():
         if (path / f"{stem}.pem").exists():
             keys[kind] = noted.get(f"keyops_agent_{kind}_key") or str(path / f"{stem}.key")

@@ -37,7 +37,8 @@ def generate_keys(own: AgentDirectory, options: dict, algorithms: Mapping[str, s
     """Generate the missing keys and their CSRs. Existing keys are kept."""
     safe_files.make_private_folder(str(own.path))
     csr_spec: Any = _options.REQUESTED_KEYS["keys"]["options"]
-    keys, requests = [], []
+    keys = []
+    requests = []
     for kind in (kind for kind in own.keys if kind != "post_quantum"):
         usage = "key_transport" if algorithms[kind].startswith("rsa") else "key_agreement"
         secrets = {name: options[f"{kind}_key_{name}"] for name in ("passphrase", "pin")}

@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
 from keyops_agent.directory import AgentDirectory
 
-_MARKER, _NEW = "passphrase-changed", ".new-passphrase"
+_MARKER = "passphrase-changed"
+_NEW = ".new-passphrase"
 
 
 def change(own: AgentDirectory, old: str | None, new: str) -> None:

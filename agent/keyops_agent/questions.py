@@ -110,7 +110,8 @@ def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
 
 
 def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
-    decision, about = decisions.read(vault, step.subject_id), decision_approval.About("")
+    decision = decisions.read(vault, step.subject_id)
+    about = decision_approval.About("")
     decision_statement.require_open(decision)
     keys: list[str] = []
     key_ids: list[str] = []
@@ -212,7 +213,8 @@ def _warn(agent: Any, own_id: str) -> str:
 def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
     option = step.new_agents[0].as_option()
     old_id = own_id if step.name == "hand_over" else step.subject_id
-    new, concerned = read_successor(option), _Concerned(vault, old_id)
+    new = read_successor(option)
+    concerned = _Concerned(vault, old_id)
     old = concerned.find(old_id)
     lines: list[Line]
     if step.name == "take_over":
@@ -237,8 +239,10 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
 def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
     group = {"name": step.group, "threshold": step.threshold, "agents": [one.as_option() for one in step.new_agents]}
     options: dict = {"new_group": group, "prover": step.prover, "lost": None, "successor": None, "minimum_threshold": 1}
-    new, concerned = change_options.read_new_group(options)[0], _Concerned(vault, "", step.group)
-    recipient, codes = concerned.find(step.recipient_id), [("the officer", new.agent_id)]
+    new = change_options.read_new_group(options)[0]
+    concerned = _Concerned(vault, "", step.group)
+    recipient = concerned.find(step.recipient_id)
+    codes = [("the officer", new.agent_id)]
     what = "help change" if step.name == "reshare" else "take your shares in the changed group"
     names = ", ".join(agent.name for agent in new.agents)
     lines: list[Line] = [f"The officer asks you to {what} {new.name}. New: {new.threshold} of {names}."]

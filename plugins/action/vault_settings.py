@@ -31,7 +31,8 @@ class ActionModule(VaultServerAction):
 def _remove_secrets(setting: object) -> object:
     if not isinstance(setting, dict) or not setting.get("secret"):
         return setting
-    data, secret = setting.get("data"), setting["secret"]
+    data = setting.get("data")
+    secret = setting["secret"]
     if not isinstance(data, Mapping) or not isinstance(secret, (list, tuple)):
         return {**setting, "data": {}}
     return {**setting, "data": {name: _masking.MASK if name in secret else value for name, value in data.items()}}

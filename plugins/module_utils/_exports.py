@@ -24,8 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 _FORMAT = "keyops-exported/1"
 _FIELDS = {"dest": str, "made": list}
 _MADE = {
-    **{"digest": str, "facts": dict, "keys": list, "password_digest": str},
-    **{"pending": str, "told": bool, "created": str},
+    "digest": str,
+    "facts": dict,
+    "keys": list,
+    "password_digest": str,
+    "pending": str,
+    "told": bool,
+    "created": str,
 }
 _KEY = {"key": str, "key_id": str}
 _KEPT = 2

@@ -47,7 +47,8 @@ class _Module(AnsibleModule):
 
     def _log_invocation(self) -> None:
         self.no_log_values.clear()
-        params, self.params = self.params, _mask_invocation(self.argument_spec, self.params)
+        params = self.params
+        self.params = _mask_invocation(self.argument_spec, self.params)
         try:
             super()._log_invocation()
         finally:

@@ -22,7 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 
-_FORMAT, _WITH_PLACE = "keyops-receipt/1", "keyops-receipt/2"
+_FORMAT = "keyops-receipt/1"
+_WITH_PLACE = "keyops-receipt/2"
 _FIELDS = {"key_id": str, "usage": str, "sealed_key": str, "log_number": int, "log_digest": str}
 _DIGEST = re.compile(r"[0-9a-f]{64}")
 _NAME = re.compile(r"[0-9a-f]{64}\.json")
@@ -68,7 +69,8 @@ def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
         return [], []
     except OSError as error:
         return [], [f"{folder}: not looked at, {error.strerror}"]
-    receipts, problems = [], []
+    receipts = []
+    problems = []
     for name in names:
         if not _NAME.fullmatch(name):
             continue

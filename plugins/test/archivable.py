@@ -60,7 +60,8 @@ def archivable(value: object) -> bool:
         raise AnsibleFilterError("archivable: expected a usage, or a dictionary with usage and optionally algorithm")
     if isinstance(value.get("archivable"), bool):
         return bool(value["archivable"])
-    usage, algorithm = value.get("usage"), value.get("algorithm")
+    usage = value.get("usage")
+    algorithm = value.get("algorithm")
     if usage not in (None, "conflict"):
         try:
             usage = typed.read_listed_key({"usage": usage})["usage"]

@@ -74,8 +74,11 @@ def _approve(scene: story.Scene, key_ids: list[str]) -> tuple[float, float]:
     spent = []
     for agent in scene.agents:
         variables = {
-            **{"keyops_vault": {"backend": "sqlite", "path": str(scene.vault_path)}, "keyops_request_id": request},
-            **{"keyops_expected_owner": "mail1", "keyops_agent": agent.name, "keyops_agent_dir": str(agent.folder)},
+            "keyops_vault": {"backend": "sqlite", "path": str(scene.vault_path)},
+            "keyops_request_id": request,
+            "keyops_expected_owner": "mail1",
+            "keyops_agent": agent.name,
+            "keyops_agent_dir": str(agent.folder),
             "keyops_agent_passphrase": (agent.folder / "passphrase").read_text(),
             "keyops_approve_without_asking": True,
         }

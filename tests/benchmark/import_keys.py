@@ -51,9 +51,12 @@ class Measured:
 def play(scene: story.Scene, playbook: object, variables: dict, *arguments: str) -> Measured:
     """One run, with the CPU seconds of all its processes and the peak memory of the largest."""
     common = {
-        **{"keyops_host": "office", "keyops_vault": {"path": str(scene.vault_path)}},
-        **{"keyops_recovery_groups": scene.groups(), "keyops_state_dir": str(scene.folder / "state")},
-        **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable},
+        "keyops_host": "office",
+        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_recovery_groups": scene.groups(),
+        "keyops_state_dir": str(scene.folder / "state"),
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
     }
     (scene.folder / "variables.json").write_text(json.dumps({**common, **variables}))
     command = ["ansible-playbook", "-vvvv", "-i", "office,", playbook, "-e", "@variables.json", *arguments]

@@ -98,7 +98,10 @@ def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) 
         printed = controller.playbook(host, "rotate rotate", variables)
     after = look()
     assert {name: [old != new for old, new in zip(before[name], after[name], strict=True)] for name in before} == {
-        **{"kept": [False, True], "wild": [True, True], "later": [False, False], "unknown": [False, False]}
+        "kept": [False, True],
+        "wild": [True, True],
+        "later": [False, False],
+        "unknown": [False, False],
     }
     assert len(set(changes(printed, host))) == 1, "the second rotation changed nothing"
     assert "unknown.key: no renewal information" in " ".join(printed.split())

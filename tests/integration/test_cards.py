@@ -202,13 +202,13 @@ def enrol(folder: Path, agents: dict[str, tuple[tokens.Store, dict]]) -> subproc
     """One play for all agents, each on a machine with its own card."""
     hosts = {
         agent: {
-            **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable},
-            **{
-                "keyops_agent": agent,
-                "keyops_agent_dir": str(folder / agent),
-                "keyops_state_dir": str(folder / "state"),
-            },
-            **{"keyops_agent_passphrase": store.pins["pin"], "card": store.environment},  # as typed at the prompt
+            "ansible_connection": "local",
+            "ansible_python_interpreter": sys.executable,
+            "keyops_agent": agent,
+            "keyops_agent_dir": str(folder / agent),
+            "keyops_state_dir": str(folder / "state"),
+            "keyops_agent_passphrase": store.pins["pin"],
+            "card": store.environment,  # as typed at the prompt
             **{f"keyops_agent_{name}": value for name, value in variables.items()},
         }
         for agent, (store, variables) in agents.items()

@@ -61,7 +61,9 @@ def variables(scene: story.Scene, host: story.Machine, issuer: dict) -> dict:
     """A key that decrypts and one that signs, as an inventory has them."""
     keys = [
         {
-            **{"key": str(host.folder / f"{name}.key"), "usage": usage, "algorithm": algorithm},
+            "key": str(host.folder / f"{name}.key"),
+            "usage": usage,
+            "algorithm": algorithm,
             "request": {"path": str(host.folder / f"{name}.csr"), "subject": f"CN={name}.example.com", **more},
         }
         for name, usage, algorithm, more in (

@@ -59,7 +59,8 @@ def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
         "in-use": {**new, "keyops_state_dir": str(host.folder / "state")},
         "real-vault": {"keyops_testing_dir": str(real)},
         "real-agents": {
-            **{"keyops_testing_dir": str(real), "entry": "approve.yml"},
+            "keyops_testing_dir": str(real),
+            "entry": "approve.yml",
             "keyops_request": {"request_id": request_id},
         },
         "no-test": {},

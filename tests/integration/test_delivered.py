@@ -45,8 +45,11 @@ def test_a_delivered_key_is_not_made_again(scene: story.Scene) -> None:
             }
             for key in (alice, bob, server)
         ],
-        **{"keyops_exports": [exported(alice)], "keyops_vault": {"path": str(scene.vault_path)}},
-        **{"keyops_recovery_groups": scene.groups(), "keyops_state_dir": f"{host.folder}/state", "keyops_strict": True},
+        "keyops_exports": [exported(alice)],
+        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_recovery_groups": scene.groups(),
+        "keyops_state_dir": f"{host.folder}/state",
+        "keyops_strict": True,
     }
     controller.playbook(host, "provision deliver", variables)
     assert (alice.exists(), bob.exists(), (outbox / "alice.p8").exists()) == (False, True, True)

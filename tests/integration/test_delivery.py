@@ -74,8 +74,11 @@ class Station:
         return [
             {"dest": str(self.outbox / "alice.p12"), "password": self.password, "keys": [mail, old]},
             {
-                **{"dest": str(self.outbox / "alice.eml"), "keys": [mail], "profile": "windows"},
-                **{"password_to": {"certificate": owner, "vault": True}, "encrypt_to": {"certificate": owner}},
+                "dest": str(self.outbox / "alice.eml"),
+                "keys": [mail],
+                "profile": "windows",
+                "password_to": {"certificate": owner, "vault": True},
+                "encrypt_to": {"certificate": owner},
             },
             {"dest": self.card.uri("login"), "format": "token", "pin": self.card.pin, "keys": [login]},
         ]
@@ -95,11 +98,10 @@ class Station:
 
     def deliver(self, *arguments: str) -> Outcome:
         variables = {
-            **{"keyops_exports": self.exports(), "keyops_key_owner": "alice@example.com"},
-            **{
-                "keyops_vault": {"path": str(self.scene.vault_path)},
-                "keyops_state_dir": str(self.host.folder / "state"),
-            },
+            "keyops_exports": self.exports(),
+            "keyops_key_owner": "alice@example.com",
+            "keyops_vault": {"path": str(self.scene.vault_path)},
+            "keyops_state_dir": str(self.host.folder / "state"),
             "keyops_policy": {"usages": {"authentication": {"export": "token"}}},
         }
         file = self.folder / "variables.json"

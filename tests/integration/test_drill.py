@@ -22,7 +22,8 @@ def test_a_drill_in_two_runs(tmp_path: Path) -> None:
     before = (host.folder / "mail.key").read_bytes()
     controller = Controller(tmp_path / "plays")
     variables = {
-        **{"keyops_recovery_groups": scene.groups(), "keyops_state_dir": str(host.folder / "state")},
+        "keyops_recovery_groups": scene.groups(),
+        "keyops_state_dir": str(host.folder / "state"),
         "keyops_drill_folder": str(host.folder / "drill"),
     }
     asked = controller.playbook(host, "drill", variables)

@@ -22,13 +22,15 @@ def test_deposit_verify_and_keep_the_receipt(tmp_path: Path) -> None:
         story.make_certificate(tmp_path / f"{name}.key", tmp_path / f"{name}.pem", name, "EC:P-256", "digitalSignature")
     controller = Controller(tmp_path / "plays")
     variables = {
-        **{"keyops_deposit_file": str(tmp_path / "deposit.db"), "keyops_deposit_group": "office"},
+        "keyops_deposit_file": str(tmp_path / "deposit.db"),
+        "keyops_deposit_group": "office",
         "keyops_deposit_key": str(tmp_path / "owner.key"),
     }
     controller.playbook(host, "deposit", variables)
     receipt = {"keyops_deposit_receipt": str(tmp_path / "receipt")}
     verifying = {
-        **{"keyops_deposit_key": str(tmp_path / "agency.key"), **receipt},
+        "keyops_deposit_key": str(tmp_path / "agency.key"),
+        **receipt,
         "keyops_depositor_certificate": str(tmp_path / "owner.pem"),
     }
     output = controller.playbook(host, "verify_deposit", {**variables, **verifying})

@@ -135,8 +135,11 @@ def gpgsm(home: Path, *words: object) -> subprocess.CompletedProcess[str]:
 
 
 READERS: dict[str, Callable[[Host, Path], set[str]]] = {
-    **{"openssl": by_openssl, "cryptography": by_cryptography, "certtool": by_certtool},
-    **{"nss": by_nss, "keytool": by_keytool},
+    "openssl": by_openssl,
+    "cryptography": by_cryptography,
+    "certtool": by_certtool,
+    "nss": by_nss,
+    "keytool": by_keytool,
 }
 #: Which of them open PBMAC1 in these versions.
 PBMAC1 = {"cryptography"}

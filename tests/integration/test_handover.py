@@ -99,7 +99,9 @@ def test_who_hands_over_must_be_asked(tmp_path: Path) -> None:
     successor = story.make_agent(scene.folder / "agents", "berta", "EC:P-256")
     (tmp_path / "berta.yml").write_text(json.dumps(successor.option()))
     variables = {
-        **{"keyops_agent": leaving.name, "keyops_agent_dir": str(leaving.folder), "keyops_agent_passphrase": ""},
+        "keyops_agent": leaving.name,
+        "keyops_agent_dir": str(leaving.folder),
+        "keyops_agent_passphrase": "",
         "keyops_successor_file": str(tmp_path / "berta.yml"),
     }
     play = Controller(tmp_path / "plays").start_playbook(host, "hand_over", variables)
@@ -115,8 +117,11 @@ def test_a_missing_share_fails_the_playbook_and_the_others_are_handed_over(tmp_p
         vault.destroy(office.list_plain(leaving)[:1])
     (tmp_path / "berta.yml").write_text(json.dumps(successor.option()))
     variables = {
-        **{"keyops_agent": leaving.name, "keyops_agent_dir": str(leaving.folder), "keyops_agent_passphrase": ""},
-        **{"keyops_successor_file": str(tmp_path / "berta.yml"), "keyops_hand_over_without_asking": True},
+        "keyops_agent": leaving.name,
+        "keyops_agent_dir": str(leaving.folder),
+        "keyops_agent_passphrase": "",
+        "keyops_successor_file": str(tmp_path / "berta.yml"),
+        "keyops_hand_over_without_asking": True,
     }
     play = Controller(tmp_path).start_playbook(office.host, "hand_over", variables)
     assert play.process.wait(timeout=600) != 0 and "HandoverIncomplete" in play.text()

@@ -20,8 +20,10 @@ def test_an_old_archive_is_imported_and_an_owner_gets_every_key_back(tmp_path: P
     archive = old_archive.Archive(host.folder / "old")
     expected = old_archive.fill(archive, 10)
     variables = {
-        **{"keyops_import_dir": str(archive.directory), "keyops_import_list": str(archive.write_list())},
-        **{"keyops_recovery_groups": scene.groups(), "keyops_state_dir": str(host.folder / "state")},
+        "keyops_import_dir": str(archive.directory),
+        "keyops_import_list": str(archive.write_list()),
+        "keyops_recovery_groups": scene.groups(),
+        "keyops_state_dir": str(host.folder / "state"),
         "keyops_strict": True,
     }
     report = tmp_path / "keyops-import-office.csv"

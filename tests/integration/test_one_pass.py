@@ -59,7 +59,9 @@ class Fleet:
         python.chmod(0o700)
         keys = [
             {
-                **{"key": f"{home}/{key}.key", "usage": usage, "algorithm": "ec-p256"},
+                "key": f"{home}/{key}.key",
+                "usage": usage,
+                "algorithm": "ec-p256",
                 "request": {"path": f"{home}/{key}.csr", "subject": f"CN={key}.{name}"},
             }
             for key, usage in (("mail", "key_agreement"), ("login", "authentication"))

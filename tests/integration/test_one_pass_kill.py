@@ -28,7 +28,9 @@ OPTIONS = {"generate": "private_key", "archive": "key_archive", "request": "csr"
 def provision(scene, host, ca):
     keys = [
         {
-            **{"key": f"{host.folder}/{name}.key", "usage": usage, "algorithm": "ec-p256"},
+            "key": f"{host.folder}/{name}.key",
+            "usage": usage,
+            "algorithm": "ec-p256",
             "request": {"path": f"{host.folder}/{name}.csr", "subject": f"CN={name}"},
         }
         for name, usage in (("mail", "key_agreement"), ("login", "authentication"))

@@ -46,8 +46,12 @@ _MOUNT = "faults"
 
 #: What happens to the servers, and how many seconds it lasts at the least and at the most.
 _SERVER_FAULTS = {
-    **{"cut_between_nodes": (0, 1), "killed_leader": (0, 1), "sealed_leader": (0, 1), "all_killed": (0, 1)},
-    **{"paused_leader": (1, 3), "isolated_leader": (1, 4)},
+    "cut_between_nodes": (0, 1),
+    "killed_leader": (0, 1),
+    "sealed_leader": (0, 1),
+    "all_killed": (0, 1),
+    "paused_leader": (1, 3),
+    "isolated_leader": (1, 4),
 }
 
 

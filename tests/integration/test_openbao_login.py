@@ -84,8 +84,15 @@ _METHODS: dict[str, Callable[[FaultyCluster, Path], dict]] = {"approle": _approl
 
 def _options(cluster: FaultyCluster, url: str, **more: object) -> dict:
     return {
-        **{"backend": "openbao", "url": url, "mount": "keyops", "ca_cert": str(cluster.ca_cert)},
-        **{"validate_certs": True, "auth_method": "token", "connections": 8, "timeout": 300, **more},
+        "backend": "openbao",
+        "url": url,
+        "mount": "keyops",
+        "ca_cert": str(cluster.ca_cert),
+        "validate_certs": True,
+        "auth_method": "token",
+        "connections": 8,
+        "timeout": 300,
+        **more,
     }
 
 

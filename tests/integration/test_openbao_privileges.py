@@ -291,7 +291,8 @@ def test_in_a_namespace(cluster: Cluster, trier: Trier) -> None:
 def test_who_leaves_and_where_duties_come_from(cluster: Cluster, trier: Trier, logins: dict[str, Login]) -> None:
     """The last test: the migrator's duty ends, an agent goes, and the auditor comes from another network only."""
     options = {
-        **{"keyops_vault_removed_agents": [OTHER], "keyops_vault_agents": [{"name": "carol", "agent_id": OWN}]},
+        "keyops_vault_removed_agents": [OTHER],
+        "keyops_vault_agents": [{"name": "carol", "agent_id": OWN}],
         "keyops_vault_bound_cidrs": {"auditor": ["192.0.2.0/24"]},
     }
     assert "status=0" in role(cluster, **options)

@@ -151,7 +151,9 @@ def test_one_chart_alone_is_no_larger_and_the_page_says_where_the_others_are(ope
     """As in the first audit without a vault and a policy."""
     alone = {
         **OUTCOME,
-        **{"policy": None, "vault": None, "keys": [{**row, "period_days": None} for row in OUTCOME["keys"]]},
+        "policy": None,
+        "vault": None,
+        "keys": [{**row, "period_days": None} for row in OUTCOME["keys"]],
         "summary": {**OUTCOME["summary"], "archived": None},
     }
     path = tmp_path / "alone.html"

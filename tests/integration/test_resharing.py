@@ -46,8 +46,11 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path, scene: story.Scene
     host = scene.machine("mail2")
 
     to = {
-        **{"keyops_new_threshold": "2", "keyops_new_agents": str(tmp_path / "agents")},
-        **{"keyops_recipient": old[2].name, "keyops_prover": "berta", "keyops_hand_over_without_asking": True},
+        "keyops_new_threshold": "2",
+        "keyops_new_agents": str(tmp_path / "agents"),
+        "keyops_recipient": old[2].name,
+        "keyops_prover": "berta",
+        "keyops_hand_over_without_asking": True,
     }
 
     def of(name: str, agent: story.Agent, **variables: object) -> tuple[str, dict]:
@@ -87,9 +90,14 @@ def test_who_releases_a_share_must_be_asked(tmp_path: Path, scene: story.Scene) 
     scene.archive(host)
     write_agents(tmp_path / "agents", scene.agents[1:4])
     variables = {
-        **{"keyops_agent": "agent-1", "keyops_agent_dir": str(scene.agents[0].folder), "keyops_agent_passphrase": ""},
-        **{"keyops_group": "office", "keyops_new_threshold": 2, "keyops_new_agents": str(tmp_path / "agents")},
-        **{"keyops_recipient": "agent-2", "keyops_prover": "agent-3"},
+        "keyops_agent": "agent-1",
+        "keyops_agent_dir": str(scene.agents[0].folder),
+        "keyops_agent_passphrase": "",
+        "keyops_group": "office",
+        "keyops_new_threshold": 2,
+        "keyops_new_agents": str(tmp_path / "agents"),
+        "keyops_recipient": "agent-2",
+        "keyops_prover": "agent-3",
     }
     play = Controller(tmp_path / "plays").start_playbook(host, "reshare", variables)
     assert play.process.wait(timeout=600) != 0

@@ -24,9 +24,11 @@ def test_ask_approve_and_destroy(tmp_path: Path) -> None:
     story.make_certificate(tmp_path / "office.key", tmp_path / "office.pem", "office", "EC:P-256", "digitalSignature")
     controller = Controller(tmp_path / "plays")
     asking = {
-        **{"keyops_purpose": "destroy", "keyops_key_owner": "mail1", "keyops_reason": "retention is over"},
-        **{"keyops_decision_key": str(tmp_path / "office.key")},
-        **{"keyops_decision_certificate": str(tmp_path / "office.pem")},
+        "keyops_purpose": "destroy",
+        "keyops_key_owner": "mail1",
+        "keyops_reason": "retention is over",
+        "keyops_decision_key": str(tmp_path / "office.key"),
+        "keyops_decision_certificate": str(tmp_path / "office.pem"),
     }
     decision_id = re.search("Decision ID: ([0-9a-f]{64})", controller.playbook(host, "decide", asking))[1]
     first, second, _third = scene.agents
@@ -37,8 +39,8 @@ def test_ask_approve_and_destroy(tmp_path: Path) -> None:
     controller.playbook(host, "approve_decision", {**own, **decided, "keyops_approve_without_asking": True})
     second.decide(scene.vault_path, decision_id)
     certificate = {
-        **{"keyops_destruction_certificate": str(tmp_path / "destroyed.json")},
-        **{"keyops_decision_key": str(tmp_path / "office.key")},
+        "keyops_destruction_certificate": str(tmp_path / "destroyed.json"),
+        "keyops_decision_key": str(tmp_path / "office.key"),
     }
     output = controller.playbook(host, "decide", {"keyops_purpose": "destroy", **decided, **certificate})
     assert re.search(r"TASK \[Destroy\] \*+\nchanged", output), output[-2000:]
@@ -67,9 +69,10 @@ def test_shares_without_the_layer_go_by_the_same_playbooks(tmp_path: Path) -> No
     dora.prove(scene.vault_path)
     signing = scene.requester(host)
     asking = {
-        **{"keyops_purpose": "protect", "keyops_reason": "the layer is there"},
-        **{"keyops_decision_key": signing["signing_key"]},
-        **{"keyops_decision_certificate": signing["signing_certificate"]},
+        "keyops_purpose": "protect",
+        "keyops_reason": "the layer is there",
+        "keyops_decision_key": signing["signing_key"],
+        "keyops_decision_certificate": signing["signing_certificate"],
     }
     decision_id = re.search("Decision ID: ([0-9a-f]{64})", controller.playbook(host, "decide", asking))[1]
     for agent in (dora, second):

@@ -40,7 +40,9 @@ def _cluster(tmp_path: Path) -> Iterator[Cluster]:
 def issuer(cluster: Cluster, duty: str, mount: str = "pki") -> dict:
     path = f"auth/approle/role/keyops-{duty}"
     vault = {
-        **{"backend": "openbao", "url": cluster.nodes[0].url, "ca_cert": str(cluster.ca_cert)},
+        "backend": "openbao",
+        "url": cluster.nodes[0].url,
+        "ca_cert": str(cluster.ca_cert),
         "auth_method": "approle",
         "role_id": cluster.root("GET", f"{path}/role-id")["data"]["role_id"],
         "secret_id": cluster.root("POST", f"{path}/secret-id", {})["data"]["secret_id"],

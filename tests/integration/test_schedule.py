@@ -144,8 +144,10 @@ def test_jobs_that_cannot_be_are_refused_first(desk: Desk) -> None:
     readable = desk.folder / "open.env"
     readable.write_text("A=b\n")
     wrong = {
-        **{"name": {"name": "../up"}, "cron": {"cron": "* * * * * root true #"}},
-        **{"arguments": {"arguments": ["-e", "a=b"]}, "environment": {"environment_file": str(readable)}},
+        "name": {"name": "../up"},
+        "cron": {"cron": "* * * * * root true #"},
+        "arguments": {"arguments": ["-e", "a=b"]},
+        "environment": {"environment_file": str(readable)},
     }
     job = desk.job("bad", desk.folder / "mail1.yml")
     before = {path: path.stat().st_mtime_ns for path in desk.folder.glob("c*/*")}

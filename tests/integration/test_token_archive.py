@@ -395,9 +395,13 @@ def test_the_private_numbers_are_not_in_the_memory_of_the_module(scene, host):
     needles = {name: number for label in labels for name, number in _numbers(host, label).items()}
     assert len(needles) == 14 and min(map(len, needles.values())) > 28
     params = {
-        **{"keys": [host.key(label, usage=None, passphrase=None, certificates=[]) for label in labels]},
-        **{"recovery_groups": scene.groups(), "minimum_threshold": 2, "key_owner": "mail1", "state_dir": None},
-        **{"search": [], "authorized_keys": [], "state_dir": str(host.machine.folder / "state")},
+        "keys": [host.key(label, usage=None, passphrase=None, certificates=[]) for label in labels],
+        "recovery_groups": scene.groups(),
+        "minimum_threshold": 2,
+        "key_owner": "mail1",
+        "search": [],
+        "authorized_keys": [],
+        "state_dir": str(host.machine.folder / "state"),
     }
     for item in params["keys"]:
         item.update(accept_declared_usage=False, place=None)

@@ -13,7 +13,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives.serialization import Encoding
 from story import openssl
 
-DER, PEM = Encoding.DER, Encoding.PEM
+DER = Encoding.DER
+PEM = Encoding.PEM
 
 EC = ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"]
 RSA = ["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"]

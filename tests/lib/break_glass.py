@@ -93,7 +93,8 @@ class Terminal:
         status, folder = line.removeprefix(f"{_END}: ").rstrip("\n").split(" ", 1)
         self.folder = Path(folder)
         self._made |= {self.folder} if self.folder.parent == Path("/dev/shm") else set()
-        output, errors = "".join(lines), self._errors.read_text()[before:]
+        output = "".join(lines)
+        errors = self._errors.read_text()[before:]
         stopped = re.search('(?<!")STOP: ', errors) is not None  # in quotes it is the shell's echo of the step
         assert (status != "0") == stopped and (stopped or output.strip()), (step, status, output, errors)
         if stopped:

@@ -48,7 +48,10 @@ class Browser:
         )
         os.close(to_read)
         os.close(from_write)
-        self._to, self._from, self._rest, self._number = to_write, from_read, b"", 0
+        self._to = to_write
+        self._from = from_read
+        self._rest = b""
+        self._number = 0
         self._session: str | None = None
         self._loaded = False
         self.errors: list[str] = []
@@ -104,7 +107,8 @@ class Browser:
 
     def _next(self) -> dict:
         message = json.loads(self._line())
-        method, params = message.get("method"), message.get("params", {})
+        method = message.get("method")
+        params = message.get("params", {})
         if method == "Page.loadEventFired":
             self._loaded = True
         elif method == "Runtime.exceptionThrown":

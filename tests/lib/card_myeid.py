@@ -20,8 +20,12 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 AID = bytes.fromhex("a000000063504b43532d3135")
-MASTER, APPLICATION = (0x3F00,), (0x3F00, 0x5015)
-DATA, RSA_KEY, EC_KEY, FOLDER = 0x01, 0x11, 0x22, 0x38
+MASTER = (0x3F00,)
+APPLICATION = (0x3F00, 0x5015)
+DATA = 0x01
+RSA_KEY = 0x11
+EC_KEY = 0x22
+FOLDER = 0x38
 CURVES = {256: ec.SECP256R1(), 384: ec.SECP384R1(), 521: ec.SECP521R1()}
 
 
@@ -79,7 +83,8 @@ class MyEid(Card):
             if body != AID:
                 raise Refused("6a82")
             return APPLICATION
-        ids, folder = struct.unpack(f">{len(body) // 2}H", body), self._folder()
+        ids = struct.unpack(f">{len(body) // 2}H", body)
+        folder = self._folder()
         paths = {3: [folder[:-1] or MASTER], 8: [MASTER + ids], 9: [folder + ids]}.get(
             p1, [MASTER] if ids in (MASTER, ()) else [folder + ids, folder[:-1] + ids]
         )
@@ -90,30 +95,38 @@ class MyEid(Card):
 
     def do_e0(self, p1: int, p2: int, body: bytes) -> None:
         """CREATE FILE."""
-        asked, folder = read_tlvs(body[2:]), self._folder()
+        asked = read_tlvs(body[2:])
+        folder = self._folder()
         self._allow(self.content["files"][folder]["access"][0] >> 4)
         path = folder + struct.unpack(">H", asked[0x83])
         if path in self.content["files"]:
             raise Refused("6a89")
         if len(self.content["files"]) >= int(os.environ.get("FULL", "1000")):
             raise Refused("6a84")
-        size, kind = int.from_bytes(asked.get(0x80, asked.get(0x81, b"")), "big"), asked[0x82][0]
+        size = int.from_bytes(asked.get(0x80, asked.get(0x81, b"")), "big")
+        kind = asked[0x82][0]
         self.content["files"][path] = {
-            **{"type": kind, "size": size, "access": asked[0x86], "more": asked[0x85]},
-            **{"data": bytes(size) if kind == DATA else b"", "key": None},
+            "type": kind,
+            "size": size,
+            "access": asked[0x86],
+            "more": asked[0x85],
+            "data": bytes(size) if kind == DATA else b"",
+            "key": None,
         }
         self._current = path
 
     def do_e4(self, p1: int, p2: int, body: bytes) -> None:
         """DELETE FILE."""
         self._allow(self._file()["access"][1] >> 4)
-        gone, self._current = self._current, self._current[:-1]
+        gone = self._current
+        self._current = self._current[:-1]
         files = self.content["files"]
         self.content["files"] = {path: file for path, file in files.items() if path[: len(gone)] != gone}
 
     def do_b0(self, p1: int, p2: int, body: bytes) -> bytes:
         """READ BINARY."""
-        file, start = self._file(), p1 << 8 | p2
+        file = self._file()
+        start = p1 << 8 | p2
         if file["type"] != DATA:
             raise Refused("6981")
         self._allow(file["access"][0] >> 4)
@@ -123,7 +136,8 @@ class MyEid(Card):
 
     def do_d6(self, p1: int, p2: int, body: bytes) -> None:
         """UPDATE BINARY."""
-        file, start = self._file(), p1 << 8 | p2
+        file = self._file()
+        start = p1 << 8 | p2
         self._allow(file["access"][0] & 15)
         if start + len(body) > len(file["data"]):
             raise Refused("6700")

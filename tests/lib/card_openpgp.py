@@ -19,7 +19,9 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 AID = bytes.fromhex("d2760001240103040000c0ffee010000")
 HISTORY = bytes.fromhex("0031e473fb11ff059000")
-SIGN, DECRYPT, AUTHENTICATE = 0xB6, 0xB8, 0xA4
+SIGN = 0xB6
+DECRYPT = 0xB8
+AUTHENTICATE = 0xA4
 #: Role to the data object with its algorithm.
 ALGORITHMS = {SIGN: 0xC1, DECRYPT: 0xC2, AUTHENTICATE: 0xC3}
 RSA = {bits: b"\x01" + bits.to_bytes(2, "big") + b"\0\x20\0" for bits in (2048, 3072, 4096)}
@@ -30,7 +32,8 @@ KNOWN = {
     0xC2: [*RSA.values(), b"\x12" + CURVE],
     0xC3: [*RSA.values(), b"\x13" + CURVE],
 }
-USER, ADMIN = "user", "admin"
+USER = "user"
+ADMIN = "admin"
 
 
 class OpenPgp(Card):
@@ -61,7 +64,8 @@ class OpenPgp(Card):
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
         """GET DATA."""
-        tag, data = p1 << 8 | p2, self.content["data"]
+        tag = p1 << 8 | p2
+        data = self.content["data"]
         if tag == 0x7F21:
             return bytes(data.get((tag, self._certificate), b""))
         whole = {

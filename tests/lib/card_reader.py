@@ -42,12 +42,16 @@ def write_tlv(tag: int, value: bytes) -> bytes:
 
 def read_tlvs(data: bytes) -> dict[int, bytes]:
     """The values by their tags, of one level."""
-    values, at = {}, 0
+    values = {}
+    at = 0
     while at + 1 < len(data) and data[at]:
-        tag, at = data[at], at + 1
+        tag = data[at]
+        at = at + 1
         if tag & 0x1F == 0x1F:
-            tag, at = tag << 8 | data[at], at + 1
-        size, at = data[at], at + 1
+            tag = tag << 8 | data[at]
+            at = at + 1
+        size = data[at]
+        at = at + 1
         if size > 0x80:
             size, at = int.from_bytes(data[at : at + size - 0x80], "big"), at + size - 0x80
         values[tag], at = data[at : at + size], at + size
@@ -69,7 +73,8 @@ def load_key(stored: bytes | None) -> Any:
 def compute_rsa(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
     """The bare operation, which cards do and cryptography does not offer."""
     numbers = key.private_numbers()
-    value, modulus = int.from_bytes(data, "big"), numbers.public_numbers.n
+    value = int.from_bytes(data, "big")
+    modulus = numbers.public_numbers.n
     if value >= modulus:
         raise Refused("6a80")
     return pow(value, numbers.d, modulus).to_bytes(key.key_size // 8, "big")
@@ -112,7 +117,8 @@ class Card(abc.ABC):
     ATR: ClassVar[bytes]
 
     def __init__(self, path: Path) -> None:
-        self._path, self._saved = path, b""
+        self._path = path
+        self._saved = b""
         self._chained = self._left = b""
         self.content: Any = pickle.loads(path.read_bytes()) if path.exists() else self.make_new()
         self.reset()
@@ -127,7 +133,8 @@ class Card(abc.ABC):
 
     def _save(self) -> None:
         """Write what has changed, and count it for whoever pulls the card out (cards.pull_out)."""
-        content, pull = pickle.dumps(self.content), self._path.with_suffix(".pull")
+        content = pickle.dumps(self.content)
+        pull = self._path.with_suffix(".pull")
         if content == self._saved:
             return
         self._saved = content
@@ -149,14 +156,17 @@ class Card(abc.ABC):
         if command[0] & 0x10:
             self._chained += body
             return b"\x90\0"
-        body, self._chained = self._chained + body, b""
+        body = self._chained + body
+        self._chained = b""
         try:
             work = getattr(self, f"do_{command[1]:02x}", None)
             if work is None:
                 raise Refused("6d00")
-            result, status = work(command[2], command[3], body) or b"", "9000"
+            result = work(command[2], command[3], body) or b""
+            status = "9000"
         except Refused as refused:
-            result, status = b"", str(refused)
+            result = b""
+            status = str(refused)
         if command[1] not in READS:
             self._save()
         if len(result) > 256 and not _is_long(command):
@@ -166,7 +176,8 @@ class Card(abc.ABC):
 
     def do_c0(self, p1: int, p2: int, body: bytes) -> bytes:
         """GET RESPONSE."""
-        left, self._left = self._left, b""
+        left = self._left
+        self._left = b""
         return left
 
 

@@ -31,7 +31,8 @@ class Office:
 
     def replace(self, place, name, layered=True):
         """An agent leaves; its successor has an ML-KEM key, or gets one later."""
-        leaving, successor = self.scene.agents[place], self.enrol(name, layered)
+        leaving = self.scene.agents[place]
+        successor = self.enrol(name, layered)
         leaving.hand_over(self.scene.vault_path, successor)
         successor.take_over(self.scene.vault_path, leaving)
         self.complete(place, successor)

@@ -40,7 +40,8 @@ class Company:
     """``members``, ``thresholds`` and ``lost`` are the inventory; agents are named by their keys in ``people``."""
 
     def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
-        self.directory, self.people = directory, people
+        self.directory = directory
+        self.people = people
         self.scene = story.Scene(directory)
         self.path, self.controller = self.scene.vault_path, self.scene.machine("controller")
         self.members = {"office": ["anna", "ben", "carl"], **({"notary": ["nina", "otto"]} if escrow else {})}
@@ -94,7 +95,8 @@ class Company:
 
     def receive_deposit(self) -> dict:
         """The notary verifies it, and the company stores the receipt."""
-        certificate, receipt = Path(f"{self._officer}.pem").read_text(), str(self.directory / "receipt")
+        certificate = Path(f"{self._officer}.pem").read_text()
+        receipt = str(self.directory / "receipt")
         Path(receipt).unlink(missing_ok=True)
         story.Machine("notary", self.directory, self.deposit_path).run(
             "deposit_verification",
@@ -124,7 +126,8 @@ class Company:
 
     def recover(self, vault: Path, name: str, agents: list[str]) -> bool:
         """Whether these agents bring a host's key back, byte for byte, on a new host from a copy of a vault."""
-        scene, key_id = story.Scene(Path(tempfile.mkdtemp(dir=self.directory))), self.key_ids[name]
+        scene = story.Scene(Path(tempfile.mkdtemp(dir=self.directory)))
+        key_id = self.key_ids[name]
         scene.vault_path.parent.mkdir(mode=0o700)
         shutil.copy(vault, scene.vault_path)
         host = scene.machine("new")

@@ -38,7 +38,8 @@ def type_into(command: list, reply: Callable[[str], str], prompt: re.Pattern = _
     pid, terminal = pty.fork()
     if not pid:
         os.execvp(str(command[0]), list(map(str, command)))
-    shown, answered = b"", 0
+    shown = b""
+    answered = 0
     with contextlib.suppress(OSError):  # Linux reports the end of the output as an error
         while select.select([terminal], [], [], 900)[0] and (data := os.read(terminal, 65536)):
             shown += data

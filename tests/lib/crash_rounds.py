@@ -35,7 +35,8 @@ class Round:
 
     def look(self) -> tuple[HostFolder, VaultFile]:
         """What is there; it fits together."""
-        host, vault = look_at_host(self.host.folder), look_at_vault(self.scene.vault_path)
+        host = look_at_host(self.host.folder)
+        vault = look_at_vault(self.scene.vault_path)
         check_nothing_lost(host, vault)
         return host, vault
 
@@ -89,7 +90,9 @@ class Rounds:
     """Hosts one after the other; most share a vault, so that it outlives many crashes; every fifth has a new one."""
 
     def __init__(self, folder: Path, agents: list[story.Agent]) -> None:
-        self.folder, self.agents, self.number = folder, agents, 0
+        self.folder = folder
+        self.agents = agents
+        self.number = 0
 
     def next(self, prepare: Callable[[Round], None] | None) -> Round:
         """The next host, ready for the work."""

@@ -97,14 +97,17 @@ class Network:
         """Carry out one command of ``Proxy``; returns a number for it."""
         answer = 0
         if word == "cut":
-            answer, self.cuts = self.cuts, 0
+            answer = self.cuts
+            self.cuts = 0
             self.link, self.every = numbers
         elif word == "drop":
             self.dropped.add(numbers[0])
             for connection in [every for every in self.connections if every.target == numbers[0]]:
                 connection.end()
         elif word == "free":
-            self.dropped, self.held, self.isolated = set(), set(), set()
+            self.dropped = set()
+            self.held = set()
+            self.isolated = set()
         else:
             self.held.add(numbers[0])
             self.isolated |= set(numbers[1:])
@@ -129,7 +132,10 @@ class Connection:
     """One connection through a link."""
 
     def __init__(self, network: Network, link: int, target: int, port: int) -> None:
-        self._network, self._link, self.target, self._port = network, link, target, port
+        self._network = network
+        self._link = link
+        self.target = target
+        self._port = port
         self._writers: list[asyncio.StreamWriter] = []
         self._doomed = False
         self.owner: set[int] | None = None  #: isolated processes that have the near end; None before that is looked up

@@ -88,13 +88,15 @@ class Case:
 def work(folder: Path, agents: list[story.Agent]) -> Case:
     """The years in which the owner worked, until the keys are gone."""
     scene = story.Scene(folder, agents)
-    owner, worker = scene.machine("owner"), scene.machine("worker")
+    owner = scene.machine("owner")
+    worker = scene.machine("worker")
     case = Case(scene, worker)
     case.certificates.mkdir()
     scene.requester(worker)
     for name, (usage, algorithm) in GENERATIONS.items():
         case.key_ids[name] = scene.generate(owner, f"{name}.key", usage, algorithm)
-        key, certificate = owner.folder / f"{name}.key", case.certificates / f"{name}.pem"
+        key = owner.folder / f"{name}.key"
+        certificate = case.certificates / f"{name}.pem"
         _certify(key, certificate, "keyEncipherment" if usage == "key_transport" else "keyAgreement", owner.folder)
         scene.archive(owner, key.name, key_owner="alice", item={"certificates": [str(certificate)]})
         case.private[name] = story.openssl("pkey", "-in", key, "-outform", "DER")

@@ -32,7 +32,8 @@ try:
 except ImportError:  # cryptography before 43
     TripleDES = algorithms.TripleDES
 
-USER_USAGE, AGENT_USAGE = "1.3.6.1.4.1.311.10.3.4", "1.3.6.1.4.1.311.10.3.4.1"
+USER_USAGE = "1.3.6.1.4.1.311.10.3.4"
+AGENT_USAGE = "1.3.6.1.4.1.311.10.3.4.1"
 #: CryptoAPI's numbers: (number, bytes of the key, bits of strength).
 CIPHERS = {"AES-256": (0x6610, 32, 256), "3DES": (0x6603, 24, 168), "DESX": (0x6604, 16, 128)}
 #: With one that neither Windows writes nor ntfsdecrypt reads.
@@ -193,7 +194,8 @@ def _entry(pem: str, blob: bytes) -> bytes:
     certificate = x509.load_pem_x509_certificate(pem.encode())
     thumbprint = hashlib.sha1(certificate.public_bytes(serialization.Encoding.DER)).digest()
     names = [str(uuid.uuid4()), "Microsoft Enhanced Cryptographic Provider v1.0", certificate.subject.rfc4514_string()]
-    facts, places = thumbprint, []
+    facts = thumbprint
+    places = []
     for name in names:
         places.append(20 + len(facts))
         raw = (name + "\0").encode("utf-16-le")

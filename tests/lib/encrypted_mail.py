@@ -78,7 +78,8 @@ def _decryptor(owner: Person, with_certificate: bool) -> Decryptor:
 
 def person(folder: Path, name: str, kind: str = "rsa") -> Person:
     """Somebody with a new key and a certificate of their own."""
-    key, certificate = folder / f"{name}.key", folder / f"{name}.pem"
+    key = folder / f"{name}.key"
+    certificate = folder / f"{name}.pem"
     if kind == "rsa":
         key.write_bytes(made_keys.rsa_key(2048))
     else:

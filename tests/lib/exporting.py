@@ -31,14 +31,17 @@ class Host:
     """A folder with key pairs, one for what is written, and one for the state."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.out, self.state = folder, folder / "out", folder / "state"
+        self.folder = folder
+        self.out = folder / "out"
+        self.state = folder / "state"
         self.out.mkdir()
 
     def pair(
         self, name: str, algorithm: str = "rsa:2048", usage: str = "keyEncipherment", subject: str = "", ca: str = ""
     ) -> Path:
         """A key and its certificate, self-signed or by the pair ``ca``."""
-        key, certificate = self.folder / f"{name}.key", self.folder / f"{name}.pem"
+        key = self.folder / f"{name}.key"
+        certificate = self.folder / f"{name}.pem"
         kind = ["-pkeyopt", "ec_paramgen_curve:P-256"] if algorithm == "ec" else []
         issuer = ["-CA", self.folder / f"{ca}.pem", "-CAkey", self.folder / f"{ca}.key"] if ca else []
         command = [

@@ -26,7 +26,9 @@ from outside_server import OutsideServer
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 
-WRITERS, BATCHES, KEYS = 2, 2, 2
+WRITERS = 2
+BATCHES = 2
+KEYS = 2
 _NAMES = [f"{number}.key" for number in range(BATCHES * KEYS)]
 _USAGE = {"usage": "key_agreement", "accept_declared_usage": True}
 
@@ -142,7 +144,8 @@ class Runs:
 
     def _archive_batches(self, host: story.Machine) -> tuple[float, list[tuple[list[str], str]]]:
         """Seconds, and what each batch was told."""
-        begin, outcomes = time.monotonic(), []
+        begin = time.monotonic()
+        outcomes = []
         for number in range(BATCHES):
             answer = self._archive_keys(host, _NAMES[number * KEYS : (number + 1) * KEYS])
             outcomes.append((answer["names"], answer["error"]))

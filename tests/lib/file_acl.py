@@ -12,7 +12,9 @@ from pathlib import Path
 
 _ENTRY = struct.Struct("<HHI")
 _NOBODY = 0xFFFFFFFF
-_GROUP, _MASK, _READ = 8, 16, 4
+_GROUP = 8
+_MASK = 16
+_READ = 4
 
 
 def _list(group: int) -> bytes:

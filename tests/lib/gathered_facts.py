@@ -119,12 +119,27 @@ class Host:
         """A key file; returns its key ID."""
         key = key or new_key()
         row = {
-            **{"key": path, "found": True, "part": None, "exists": True, "key_id": key_id_of(key)},
-            **{"algorithm": "ec-p256", "usage": None, "container": "pkcs8", "encrypted": False, "public_key": pem(key)},
-            **{"mode": "0600", "owner": "root", "group": "root", "modified": NOW.strftime(_FORM), "hard_links": 1},
-            **{"uid": 0, "gid": 0},
+            "key": path,
+            "found": True,
+            "part": None,
+            "exists": True,
+            "key_id": key_id_of(key),
+            "algorithm": "ec-p256",
+            "usage": None,
+            "container": "pkcs8",
+            "encrypted": False,
+            "public_key": pem(key),
+            "mode": "0600",
+            "owner": "root",
+            "group": "root",
+            "modified": NOW.strftime(_FORM),
+            "hard_links": 1,
+            "uid": 0,
+            "gid": 0,
             "evidence": {"certificates": [], "ssh_uses": [], "receipt": None},
-            **{"archivable": False, "refusal": None, "error": None},
+            "archivable": False,
+            "refusal": None,
+            "error": None,
         }
         self.keys.append({**row, **changed})
         return row["key_id"]
@@ -137,8 +152,12 @@ class Host:
         self.certificates.append(
             {
                 **self._row(path, key, usage, made),
-                **{"issuer": made.issuer.rfc4514_string(), "serial": f"{made.serial_number:x}", "self_signed": False},
-                **{"not_before": _text(made, "before"), "not_after": _text(made, "after"), "ca": bool(more.get("ca"))},
+                "issuer": made.issuer.rfc4514_string(),
+                "serial": f"{made.serial_number:x}",
+                "self_signed": False,
+                "not_before": _text(made, "before"),
+                "not_after": _text(made, "after"),
+                "ca": bool(more.get("ca")),
             }
         )
         return key_id_of(key)
@@ -151,18 +170,28 @@ class Host:
     def _row(self, path: str, key: object, usage: tuple[str, ...] | None, made: object) -> dict:
         data = der(made)
         return {
-            **{"paths": [path], "more_paths": 0, "key_id": key_id_of(key), "algorithm": "ec-p256"},
-            **{"fingerprint": hashlib.sha256(data).hexdigest(), "subject": made.subject.rfc4514_string()},
-            **{"key_usage": None if usage is None else list(usage), "extended_key_usage": None},
+            "paths": [path],
+            "more_paths": 0,
+            "key_id": key_id_of(key),
+            "algorithm": "ec-p256",
+            "fingerprint": hashlib.sha256(data).hexdigest(),
+            "subject": made.subject.rfc4514_string(),
+            "key_usage": None if usage is None else list(usage),
+            "extended_key_usage": None,
             "content": base64.b64encode(data).decode(),
         }
 
     def result(self) -> dict:
         """As the module returns it."""
         return {
-            **{"changed": False, "results": self.keys, "certificates": self.certificates},
-            **{"certificate_requests": self.requests, "authorized_keys": self.authorized, "receipts": self.receipts},
-            **{"public_keys": self.public_keys, "not_looked_at": []},
+            "changed": False,
+            "results": self.keys,
+            "certificates": self.certificates,
+            "certificate_requests": self.requests,
+            "authorized_keys": self.authorized,
+            "receipts": self.receipts,
+            "public_keys": self.public_keys,
+            "not_looked_at": [],
             "searched": {"files": 1, "folders": 1, "seconds": 0.1, "complete": True},
         }
 

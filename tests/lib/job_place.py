@@ -39,9 +39,21 @@ class Place:
         for path in (playbook, hook):
             path.chmod(0o700)
         options = {
-            **{"name": "job", "playbook": "p", "inventory": [], "directory": "", "arguments": [], "variables": {}},
-            **{"environment": {}, "environment_file": str(secrets), "credential": False, "jitter": 0, "timeout": 20},
-            **{"failure_hook": [str(hook)], "log_bytes": 1000, "log_keep": 1, "ansible_playbook": str(playbook)},
+            "name": "job",
+            "playbook": "p",
+            "inventory": [],
+            "directory": "",
+            "arguments": [],
+            "variables": {},
+            "environment": {},
+            "environment_file": str(secrets),
+            "credential": False,
+            "jitter": 0,
+            "timeout": 20,
+            "failure_hook": [str(hook)],
+            "log_bytes": 1000,
+            "log_keep": 1,
+            "ansible_playbook": str(playbook),
             **{f"{name}_dir": str(folder / name) for name in ("state", "log")},
             "metrics_dir": str(folder / "metrics"),
         }

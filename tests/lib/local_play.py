@@ -61,7 +61,9 @@ class Controller:
     def start(self, host: story.Machine, tasks: list[dict], *arguments: str) -> Play:
         """Start a play of these tasks on one host; the vault and the state folder are module defaults."""
         play = {
-            **{"hosts": host.name, "gather_facts": False, "tasks": tasks},
+            "hosts": host.name,
+            "gather_facts": False,
+            "tasks": tasks,
             "module_defaults": {"group/keyops.lifecycle.vault": {"vault": {"path": str(host.vault_path)}}},
         }
         playbook = self.folder / f"{self.started + 1}-{host.name}.json"

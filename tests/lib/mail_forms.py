@@ -22,7 +22,9 @@ from pathlib import Path
 
 from encrypted_mail import Person
 
-DECRYPTED, KEPT, FAILED = "decrypted", "kept", "failed"
+DECRYPTED = "decrypted"
+KEPT = "kept"
+FAILED = "failed"
 _CONTENTS = 12
 #: How often each kind of mail comes up.
 KINDS = (

@@ -20,7 +20,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from made_keys import rsa_key
 from story import Scene, openssl
 
-ENCRYPTS, SIGNS = ("key_encipherment",), ("digital_signature",)
+ENCRYPTS = ("key_encipherment",)
+SIGNS = ("digital_signature",)
 DUAL_USE = (*ENCRYPTS, *SIGNS)
 #: What programs write, or wrote.
 SCHEMES = {
@@ -58,7 +59,8 @@ def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName
     """A certificate in PEM that has expired, as most in an old archive have."""
     start = datetime.datetime(2015, 1, 1, tzinfo=datetime.timezone.utc)
     public_key = serialization.load_der_public_key(key.public_key)
-    issuer, own = x509.Name.from_rfc4514_string("CN=Old CA"), x509.Name.from_rfc4514_string(subject)
+    issuer = x509.Name.from_rfc4514_string("CN=Old CA")
+    own = x509.Name.from_rfc4514_string(subject)
     builder = x509.CertificateBuilder(issuer, own, public_key, x509.random_serial_number(), start, start.replace(2017))
     builder = builder.add_extension(x509.KeyUsage(**{bit: bit in bits for bit in _BITS}), critical=True)
     if names:
@@ -121,9 +123,12 @@ class Expected:
 
 def fill(archive: Archive, owners: int) -> dict[str, Expected]:
     """Two files for each owner. Of every twenty, two are dual-use and one has a wrong password in the list."""
-    expected, schemes = {}, list(SCHEMES.values())
+    expected = {}
+    schemes = list(SCHEMES.values())
     for number in range(2 * owners):
-        key, owner, name = make_key(), f"user{number // 2}@example.com", f"user{number // 2}-{2015 + number % 2}.pfx"
+        key = make_key()
+        owner = f"user{number // 2}@example.com"
+        name = f"user{number // 2}-{2015 + number % 2}.pfx"
         state = {7: "dual-use", 12: "dual-use", 19: "failed"}.get(number % 20, "archived")
         certificate = certify(key, DUAL_USE if state == "dual-use" else ENCRYPTS, x509.RFC822Name(owner))
         archive.add(name, key, certificate, *schemes[number % len(schemes)], owner=owner if number % 3 else "")

@@ -28,8 +28,14 @@ class Server:
         assert "status=0" in run_role(cluster, **options)
         self._cluster = cluster
         self._common = {
-            **{"backend": "openbao", "url": cluster.nodes[0].url, "ca_cert": str(cluster.ca_cert), "mount": "keyops"},
-            **{"validate_certs": True, "auth_method": "token", "connections": 4, "timeout": 300},
+            "backend": "openbao",
+            "url": cluster.nodes[0].url,
+            "ca_cert": str(cluster.ca_cert),
+            "mount": "keyops",
+            "validate_certs": True,
+            "auth_method": "token",
+            "connections": 4,
+            "timeout": 300,
         }
 
     def log_in(self, who: str) -> dict:

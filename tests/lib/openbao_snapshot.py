@@ -47,7 +47,8 @@ def main() -> None:
     if len(sys.argv) < 4 or sys.argv[1] not in ("save", "restore"):
         sys.exit(__doc__)
     audit = Path(sys.argv[5]).resolve() if len(sys.argv) > 5 else None
-    cluster, snapshot = Cluster(Path(sys.argv[2]), audit=audit), Path(sys.argv[3])
+    cluster = Cluster(Path(sys.argv[2]), audit=audit)
+    snapshot = Path(sys.argv[3])
     if sys.argv[1] == "save":
         bao(cluster, "operator", "raft", "snapshot", "save", str(snapshot))
     else:

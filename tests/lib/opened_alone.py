@@ -34,7 +34,8 @@ def main(vault: str, owner: str, *agents: str) -> None:
             for key_id, (revision, places) in _list_newest(terminal.run("list"), owner).items():
                 terminal.run("take", KEY_ID=key_id, REVISION=revision, GROUP=0)
                 for agent in map(Path, agents):
-                    keys, place = folder / agent.name, places[agent.name]
+                    keys = folder / agent.name
+                    place = places[agent.name]
                     if (terminal.folder / f"layered-{place}.der").exists():
                         terminal.run("take layer off", PLACE=place, POST_QUANTUM_KEY=keys / "post-quantum.key")
                     terminal.run("open share", PLACE=place, AGENT_KEY=keys / "encryption.key")

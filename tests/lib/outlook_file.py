@@ -20,10 +20,17 @@ from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 
-_STORE, _ROOT, _TOP, _ATTACHMENTS = 0x21, 0x122, 0x8022, 0x671
-_TEXT, _BINARY, _NUMBER = 0x1F, 0x102, 0x03
-_LARGEST_BLOCK, _LARGEST_VALUE = 8176, 3000
-_BLOCKS, _NODES = 0x80, 0x81
+_STORE = 0x21
+_ROOT = 0x122
+_TOP = 0x8022
+_ATTACHMENTS = 0x671
+_TEXT = 0x1F
+_BINARY = 0x102
+_NUMBER = 0x03
+_LARGEST_BLOCK = 8176
+_LARGEST_VALUE = 3000
+_BLOCKS = 0x80
+_NODES = 0x81
 
 
 @dataclass(frozen=True)
@@ -97,11 +104,13 @@ class _File:
         return self._add(begin + rows, 2) if nodes else 0
 
     def _add(self, data: bytes, is_internal: int) -> int:
-        number, place = self.next_block | is_internal, len(self.content)
+        number = self.next_block | is_internal
+        place = len(self.content)
         self.next_block += 4
         whole = 2  # who uses it, in other versions
         if self.version == COMPRESSED:
-            whole, data = len(data), min(data, zlib.compress(data), key=len)
+            whole = len(data)
+            data = min(data, zlib.compress(data), key=len)
         self.blocks.append((number, place, len(data), whole))
         end = struct.pack("<HH", len(data), _sign(place, number)) + self._end(number, data)
         self.content += data + bytes(-(len(data) + len(end)) % 64) + end
@@ -120,11 +129,13 @@ class _File:
                 above.append((part[0][0], _pack(self.form.word, (part[0][0], number, place))))
             if len(above) == 1:
                 return number, place
-            rows, level = above, level + 1
+            rows = above
+            level = level + 1
 
     def _add_page(self, kind: int, rows: bytes, count: int, size: int, level: int) -> tuple[int, int]:
         self.content += bytes(-len(self.content) % self.form.page)
-        number, place = self.next_block, len(self.content)
+        number = self.next_block
+        place = len(self.content)
         self.next_block += 4
         counts = struct.pack(self.form.counts, count, self.form.room // size, size, level)
         page = rows.ljust(self.form.room, b"\0") + counts
@@ -189,8 +200,10 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
     nodes = []
     for place, (name, kind, content) in enumerate(mail.attachments, start=1):
         properties = {
-            **{(0x3701, _BINARY): content, (0x3705, _NUMBER): 1},
-            **{(0x3707, _TEXT): name, (0x370E, _TEXT): kind},
+            (0x3701, _BINARY): content,
+            (0x3705, _NUMBER): 1,
+            (0x3707, _TEXT): name,
+            (0x370E, _TEXT): kind,
         }
         nodes.append((place << 5 | 5, *_make_node(file, properties, [])))
     if nodes:
@@ -199,8 +212,11 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
     people = "From: bob@example.com\r\nTo: owner@example.com\r\n"
     header = f"{people}Subject: {mail.subject}\r\nMessage-ID: <{number}@example.com>\r\n"
     properties = {
-        **{(0x001A, _TEXT): mail.message_class, (0x0037, _TEXT): mail.subject, (0x007D, _TEXT): header + "\r\n"},
-        **{(0x0E07, _NUMBER): 1, (0x1000, _TEXT): mail.text},
+        (0x001A, _TEXT): mail.message_class,
+        (0x0037, _TEXT): mail.subject,
+        (0x007D, _TEXT): header + "\r\n",
+        (0x0E07, _NUMBER): 1,
+        (0x1000, _TEXT): mail.text,
     }
     file.nodes.append((number, *_make_node(file, properties, nodes), folder))
 
@@ -211,7 +227,9 @@ def _add_node(file: _File, number: int, parent: int, properties: dict) -> None:
 
 def _make_node(file: _File, properties: dict, below: list[tuple[int, int, int]]) -> tuple[int, int]:
     """The blocks of a node with these properties, and of what is below it."""
-    values, rows, below = [], b"", list(below)
+    values = []
+    rows = b""
+    below = list(below)
     for (name, kind), value in sorted(properties.items()):
         if kind == _NUMBER:
             rows += struct.pack("<HHI", name, kind, value)

@@ -24,12 +24,14 @@ class OutsideServer:
     """One key-value engine. Objects never change, so each is read once; ``forget`` has all of them read again."""
 
     def __init__(self, cluster: Cluster, mount: str) -> None:
-        self._cluster, self.mount = cluster, mount
+        self._cluster = cluster
+        self.mount = mount
         self._known: dict[str, bytes] = {}
 
     def forget(self) -> dict[str, bytes]:
         """What was read so far, which is read again at the next look."""
-        known, self._known = self._known, {}
+        known = self._known
+        self._known = {}
         return known
 
     def look(self) -> VaultFile:
@@ -56,7 +58,9 @@ class _Reader:
     """Connections of the threads that read."""
 
     def __init__(self, url: str, cluster: Cluster, mount: str) -> None:
-        self._netloc, self._mount, self._token = urlsplit(url).netloc, mount, cluster.root_token
+        self._netloc = urlsplit(url).netloc
+        self._mount = mount
+        self._token = cluster.root_token
         self._context = ssl.create_default_context(cafile=str(cluster.ca_cert))
         self._own = threading.local()
 

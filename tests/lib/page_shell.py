@@ -27,7 +27,8 @@ class Shell:
     """A bash with a terminal of its own. ``transcript`` is everything that it has printed."""
 
     def __init__(self, directory: Path, environment: dict[str, str]) -> None:
-        self.transcript, self._passphrase = "", secrets.token_hex(12)
+        self.transcript = ""
+        self._passphrase = secrets.token_hex(12)
         self._terminal, inner = pty.openpty()
         commands, self._commands = os.pipe()
         self._process = subprocess.Popen(

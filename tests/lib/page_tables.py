@@ -145,7 +145,8 @@ def updated(page: str, text: str) -> str:
     """
     for (owner, name), make in TABLES.items():
         if owner == page:
-            start, end = f"<!-- {name}: made by tests/lib/page_tables.py -->\n", f"<!-- end of {name} -->\n"
+            start = f"<!-- {name}: made by tests/lib/page_tables.py -->\n"
+            end = f"<!-- end of {name} -->\n"
             before, opened, rest = text.partition(start)
             dummy_old, closed, after = rest.partition(end)
             if not (opened and closed):

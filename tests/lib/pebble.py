@@ -111,14 +111,23 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
     )
     port, management, dns, dns_management = free_ports(4)
     settings = {
-        **{"directory": f"https://127.0.0.1:{port}/dir", "ca_cert": str(folder / "tls.pem")},
-        **{"account_key": str(folder / "account.key"), "terms_agreed": True, "contact": ["mailto:pki@example.com"]},
-        **{"eab_key_id": "fleet", "eab_hmac_key": secrets.token_urlsafe(32)},
+        "directory": f"https://127.0.0.1:{port}/dir",
+        "ca_cert": str(folder / "tls.pem"),
+        "account_key": str(folder / "account.key"),
+        "terms_agreed": True,
+        "contact": ["mailto:pki@example.com"],
+        "eab_key_id": "fleet",
+        "eab_hmac_key": secrets.token_urlsafe(32),
     }
     config = {
-        **{"listenAddress": f"127.0.0.1:{port}", "managementListenAddress": f"127.0.0.1:{management}"},
-        **{"certificate": settings["ca_cert"], "privateKey": str(folder / "tls.key"), "httpPort": 80, "tlsPort": 443},
-        **{"externalAccountBindingRequired": True, "externalAccountMACKeys": {"fleet": settings["eab_hmac_key"]}},
+        "listenAddress": f"127.0.0.1:{port}",
+        "managementListenAddress": f"127.0.0.1:{management}",
+        "certificate": settings["ca_cert"],
+        "privateKey": str(folder / "tls.key"),
+        "httpPort": 80,
+        "tlsPort": 443,
+        "externalAccountBindingRequired": True,
+        "externalAccountMACKeys": {"fleet": settings["eab_hmac_key"]},
     }
     (folder / "pebble.json").write_text(json.dumps({"pebble": config}))
     off = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6")]

@@ -40,7 +40,8 @@ FLEET = CHECKOUT / ".build" / "fleet-audit"
 _NOW = made.datetime.datetime.now(made.datetime.timezone.utc).replace(microsecond=0)
 _DAY = made.datetime.timedelta(days=1)
 _PATHS = ("/etc", "/srv", "/home", "/root")
-_SIGNS, _AGREES = ("digitalSignature",), ("keyAgreement",)
+_SIGNS = ("digitalSignature",)
+_AGREES = ("keyAgreement",)
 
 POLICY = {
     "version": 1,
@@ -79,7 +80,11 @@ class HostFiles:
 
     def add(self, path: str, content: bytes, mode: int = 0o600, uid: int = 0) -> None:
         entry = tarfile.TarInfo(path.lstrip("/"))
-        entry.size, entry.mode, entry.uid, entry.gid, entry.mtime = len(content), mode, uid, 0, int(_NOW.timestamp())
+        entry.size = len(content)
+        entry.mode = mode
+        entry.uid = uid
+        entry.gid = 0
+        entry.mtime = int(_NOW.timestamp())
         self._tar.addfile(entry, io.BytesIO(content))
 
     def key(self, path: str, key: object, mode: int = 0o600, uid: int = 0, passphrase: bytes | None = None) -> None:
@@ -167,7 +172,8 @@ def _expect(world: Planted, kind: str, host: str, place: str) -> None:
 def _plant_files(world: Planted, hosts: dict[str, HostFiles], anchor: object) -> None:
     first, second, third = hosts.values()
     new = made.new_key
-    shared, known = new(), new()
+    shared = new()
+    known = new()
     first.pair("tls", shared)
     second.pair("tls", shared)
     _expect(world, "KL009", "host1", "/srv/tls.key")
@@ -243,10 +249,14 @@ def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None
     lost = {"ansible_host": "127.0.0.1", "ansible_port": 1, "ansible_python_interpreter": "/usr/bin/python3"}
     group = {"name": "office", "threshold": 1, "agents": [agent.option()]}
     variables = {
-        **{"keyops_vault": {"path": str(world.vault_path)}, "keyops_policy": POLICY, "ansible_become": True},
-        **{"keyops_recovery_groups": [group], "keyops_minimum_threshold": 1},
+        "keyops_vault": {"path": str(world.vault_path)},
+        "keyops_policy": POLICY,
+        "ansible_become": True,
+        "keyops_recovery_groups": [group],
+        "keyops_minimum_threshold": 1,
         "keyops_audit_expiring_within": "15d",
-        **{"keyops_audit_dir": str(world.folder / "audits"), "keyops_audit_paths": [*_PATHS, "/gone"]},
+        "keyops_audit_dir": str(world.folder / "audits"),
+        "keyops_audit_paths": [*_PATHS, "/gone"],
         "keyops_audit_trust_anchors": [anchor.public_bytes(serialization.Encoding.PEM).decode()],
     }
     (world.folder / "inventory.json").write_text(
@@ -261,14 +271,18 @@ def _archive_really(world: Planted) -> None:
         {"keyops.lifecycle.private_key": {"keys": "{{ keyops_keys[2:] }}", "vault": "{{ keyops_vault }}"}},
         {
             "keyops.lifecycle.key_archive": {
-                **{"keys": [{"key": "/srv/real.key"}], "key_owner": "host1", "vault": "{{ keyops_vault }}"},
-                **{"recovery_groups": "{{ keyops_recovery_groups }}", "minimum_threshold": 1},
+                "keys": [{"key": "/srv/real.key"}],
+                "key_owner": "host1",
+                "vault": "{{ keyops_vault }}",
+                "recovery_groups": "{{ keyops_recovery_groups }}",
+                "minimum_threshold": 1,
             },
             "register": "archived",
         },
         {
             "ansible.builtin.copy": {"content": "{{ archived.results[0].key_id }}", "dest": str(world.folder / "id")},
-            **{"delegate_to": "localhost", "become": False},
+            "delegate_to": "localhost",
+            "become": False,
         },
     ]
     play = world.folder / "archive.json"
@@ -303,7 +317,8 @@ def _record(key: object, place: str, agents: tuple[RecordedAgent, ...]) -> Recor
 
 def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> None:
     """The founders are still the agents of one host."""
-    path, members = world.folder / "inventory.json", ("encryption_certificate", "signing_certificate")
+    path = world.folder / "inventory.json"
+    members = ("encryption_certificate", "signing_certificate")
     listed = [
         {"name": agent.name, **dict.fromkeys(members, ssl.DER_cert_to_PEM_cert(agent.signing_certificate))}
         for agent in agents
@@ -316,7 +331,10 @@ def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> 
 def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> None:
     agents = (_agent("old-ann", -30), _agent("old-ben", 10), _agent("cleo", 300))
     _add_group(world, "host3", agents)
-    signs, quorum, half, gone = world.keys["signs"], made.new_key(), made.new_key(), made.new_key()
+    signs = world.keys["signs"]
+    quorum = made.new_key()
+    half = made.new_key()
+    gone = made.new_key()
     for key, place in ((signs, "host2:/srv/signs.key"), (quorum, "host3:/srv/quorum.key")):
         new = _record(key, place, agents)
         shares = {paths.share(agent.agent_id, agent.share): agent.name.encode() for agent in agents}
@@ -333,7 +351,8 @@ def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> 
     _plant_objects(world, vault, made.key_id_of(quorum))
     freezes.freeze(vault, world.ids["real"], "somebody said that it signs")
     _expect(world, "KL029", "host1", "/srv/real.key")
-    sealed, key_id = canonical.hash_bytes(b"never stored"), made.key_id_of(gone)
+    sealed = canonical.hash_bytes(b"never stored")
+    key_id = made.key_id_of(gone)
     receipt = {"format": "keyops-receipt/1", "key_id": key_id, "usage": "key_agreement", "sealed_key": sealed}
     data = canonical.dumps({**receipt, "log_number": 0, "log_digest": "0" * 64})
     hosts["host3"].add(f"/var/lib/keyops/receipts/{key_id}.json", data)
@@ -342,7 +361,8 @@ def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> 
 
 def _plant_objects(world: Planted, vault: object, key_id: str) -> None:
     """What no record names, what no reader reaches, what is no record, and what is no event."""
-    orphan, junk = paths.sealed_key("0" * 64), "events/somebody"
+    orphan = paths.sealed_key("0" * 64)
+    junk = "events/somebody"
     vault.create({orphan: b"orphan", paths.record(key_id, 7): b"beyond", paths.record(key_id, 2): b"junk", junk: b"x"})
     _expect(world, "KL017", "", orphan)
     _expect(world, "KL018", "", paths.record(key_id, 7))

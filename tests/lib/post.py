@@ -26,7 +26,10 @@ class Post:
     """``extra`` has further members of the group ``office``; ``codes`` what the officer and the requester say."""
 
     def __init__(self, firm: company.Company) -> None:
-        self.firm, self.extra, self.codes, self.said = firm, {}, {}, []
+        self.firm = firm
+        self.extra = {}
+        self.codes = {}
+        self.said = []
         self.inbox, self.outbox = (firm.path.parent / "letters" / name for name in ("inbox", "outbox"))
         self.desk = firm.directory / "desk"
         self.desk.mkdir(exist_ok=True)

@@ -33,7 +33,8 @@ from leak_hunt.needles import Secret
 def judge(evidence: Path, sealed: Path) -> None:
     """Every mail and file is there, as it was before it was encrypted; what could not be opened is as it came."""
     known = json.loads((evidence / "expected.json").read_text())
-    expected, failing = known["expected"], known["failing"]
+    expected = known["expected"]
+    failing = known["failing"]
     for kind, mails in (("maildir", maildir(sealed)), ("mbox", mbox(sealed))):
         by_number = dict(numbered(mails))
         assert set(by_number) == {int(number) for number in (*expected[kind], *failing[kind])}, kind

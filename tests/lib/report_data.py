@@ -66,24 +66,39 @@ def _add(host: made.Host, number: int, chance: random.Random) -> None:
     path = f"/etc/keyops/service-{number}.key"
     host.keys.append(
         {
-            **{"key": path, "found": True, "part": None, "exists": True, "key_id": key_id, "usage": usage},
-            **{
-                "algorithm": algorithm,
-                "container": "pkcs8",
-                "encrypted": chance.random() < 0.1,
-            },
-            **{"public_key": _pem(public_key)},
-            **{"mode": chance.choices(("0600", "0640", "0644"), (30, 3, 1))[0], "owner": "root"},
-            **{"group": "root", "modified": day, "hard_links": 1, "archivable": False, "refusal": None, "error": None},
+            "key": path,
+            "found": True,
+            "part": None,
+            "exists": True,
+            "key_id": key_id,
+            "usage": usage,
+            "algorithm": algorithm,
+            "container": "pkcs8",
+            "encrypted": chance.random() < 0.1,
+            "public_key": _pem(public_key),
+            "mode": chance.choices(("0600", "0640", "0644"), (30, 3, 1))[0],
+            "owner": "root",
+            "group": "root",
+            "modified": day,
+            "hard_links": 1,
+            "archivable": False,
+            "refusal": None,
+            "error": None,
             "evidence": {"certificates": [], "ssh_uses": [], "receipt": None},
         }
     )
     if usage and chance.random() < 0.95:
         host.certificates.append(
             {
-                **{"paths": [f"/etc/keyops/service-{number}.pem"], "key_id": key_id, "subject": f"CN=service {number}"},
-                **{"key_usage": _BITS[usage], "extended_key_usage": None, "ca": False, "content": None},
-                **{"not_before": day, "not_after": "2029-01-01T00:00:00Z"},
+                "paths": [f"/etc/keyops/service-{number}.pem"],
+                "key_id": key_id,
+                "subject": f"CN=service {number}",
+                "key_usage": _BITS[usage],
+                "extended_key_usage": None,
+                "ca": False,
+                "content": None,
+                "not_before": day,
+                "not_after": "2029-01-01T00:00:00Z",
             }
         )
 
@@ -137,7 +152,8 @@ def _plant(result: dict) -> None:
 
 
 def _history(built: dict) -> list[dict]:
-    now, chance = built["summary"], random.Random(2)
+    now = built["summary"]
+    chance = random.Random(2)
     past = []
     for month in range(1, 11):
         counted = {

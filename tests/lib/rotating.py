@@ -119,10 +119,13 @@ class Rotated:
         tell = f"echo {{{{ keyops_switched | map(attribute='key_id') | join(' ') }}}} >> {self.host.folder}/told"
         notify.write_text(f'- name: Tell\n  ansible.builtin.shell:\n    cmd: "{tell}"\n  changed_when: true\n')
         return {
-            **{"keyops_keys": self.items(), "keyops_key_owner": self.host.name},
-            **{"keyops_recovery_groups": self.scene.groups(), "keyops_state_dir": str(self.host.folder / "state")},
-            **{"keyops_rotate_key_ids": self.asked()["key_ids"]},
-            **{"keyops_rotation_certify": str(controller / "certify.yml"), "keyops_rotation_notify": str(notify)},
+            "keyops_keys": self.items(),
+            "keyops_key_owner": self.host.name,
+            "keyops_recovery_groups": self.scene.groups(),
+            "keyops_state_dir": str(self.host.folder / "state"),
+            "keyops_rotate_key_ids": self.asked()["key_ids"],
+            "keyops_rotation_certify": str(controller / "certify.yml"),
+            "keyops_rotation_notify": str(notify),
         }
 
     def files(self) -> dict[str, bytes]:
@@ -143,7 +146,8 @@ class Rotated:
     def check_finished(self) -> dict[str, str]:
         """Every key is of the second generation, and nothing else is left; returns the new key IDs by name."""
         vault = look_at_vault(self.scene.vault_path)
-        folder, now = self.host.folder, {}
+        folder = self.host.folder
+        now = {}
         for name, (content, known) in self.made.items():
             now[name] = key_id(folder / f"{name}.key")
             assert now[name] != known, f"{name}: not rotated"

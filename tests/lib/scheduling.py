@@ -54,7 +54,8 @@ class Desk:
         self._make_log_key()
 
     def _make_log_key(self) -> None:
-        plain, self.log_key = self.folder / "plain.key", self.folder / "log.key"
+        plain = self.folder / "plain.key"
+        self.log_key = self.folder / "log.key"
         story.make_certificate(plain, self.folder / "log.pem", "log", "EC:P-256", "digitalSignature")
         story.openssl(
             *("pkey", "-in", plain, "-aes256", "-passout", "stdin", "-out", self.log_key),
@@ -85,9 +86,14 @@ class Desk:
         shown = subprocess.run([WITH_ENV, "env"], capture_output=True, text=True, check=True).stdout.splitlines()
         environment = dict(line.split("=", 1) for line in shown if line.split("=")[0] in _VARIABLES)
         common = {
-            **{"name": name, "inventory": [str(inventory)], "cron": "0 0 1 1 *", "on_calendar": "yearly"},
-            **{"environment_file": str(self.environment_file), "environment": environment},
-            **{"failure_hook": [str(self.hook)], "timeout": 600},
+            "name": name,
+            "inventory": [str(inventory)],
+            "cron": "0 0 1 1 *",
+            "on_calendar": "yearly",
+            "environment_file": str(self.environment_file),
+            "environment": environment,
+            "failure_hook": [str(self.hook)],
+            "timeout": 600,
         }
         return {**common, **options}
 
@@ -99,14 +105,18 @@ class Desk:
         folders = {f"keyops_schedule_{name}_dir": str(self.folder / name) for name in ("library", "config", "state")}
         folders.update({f"keyops_schedule_{name}_dir": str(self.folder / name) for name in ("log", "metrics", "units")})
         settings = {
-            **{"named": named, "keyops_schedule_jobs": "{{ named[inventory_hostname] }}"},
-            **{"keyops_schedule_with": "cron", "keyops_schedule_packages": []},
-            **{"keyops_schedule_cron_dir": str(self.folder / "cron.d"), "keyops_schedule_user": "root"},
+            "named": named,
+            "keyops_schedule_jobs": "{{ named[inventory_hostname] }}",
+            "keyops_schedule_with": "cron",
+            "keyops_schedule_packages": [],
+            "keyops_schedule_cron_dir": str(self.folder / "cron.d"),
+            "keyops_schedule_user": "root",
             **folders,
             **variables,
         }
         play = {"hosts": "all", "gather_facts": False, "roles": ["keyops.lifecycle.schedule"], "vars": settings}
-        playbook, inventory = self.folder / "schedule.json", self.folder / "controller.ini"
+        playbook = self.folder / "schedule.json"
+        inventory = self.folder / "controller.ini"
         playbook.write_text(json.dumps([play]))
         local = f"ansible_connection=local ansible_python_interpreter={sys.executable}"
         inventory.write_text("".join(f"{name} {local}\n" for name in named))

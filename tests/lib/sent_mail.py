@@ -45,7 +45,8 @@ class Sender:
 
     def __init__(self, folder: Path, recipients: list[Path]) -> None:
         self.recipients = recipients
-        self.key, self.certificate = folder / "sender.key", folder / "sender.pem"
+        self.key = folder / "sender.key"
+        self.certificate = folder / "sender.pem"
         self.stranger = folder / "stranger.pem"
         for key, certificate in ((self.key, self.certificate), (folder / "stranger.key", self.stranger)):
             names = ["-subj", f"/CN={certificate.stem}", "-keyout", key, "-out", certificate]

@@ -13,16 +13,23 @@ from __future__ import annotations
 
 from pathlib import Path
 
-_BOOL, _NUMBER, _BYTES, _TEMPLATE, _MECHANISMS = 1, 2, 3, 4, 5
+_BOOL = 1
+_NUMBER = 2
+_BYTES = 3
+_TEMPLATE = 4
+_MECHANISMS = 5
 #: Bytes of one of what the length before such a value counts.
 _COUNTED = {_BYTES: 1, _TEMPLATE: 1, _MECHANISMS: 8}
-_CLASS, _KEY_TYPE, _PRIVATE_KEY = 0x0, 0x100, 3
+_CLASS = 0x0
+_KEY_TYPE = 0x100
+_PRIVATE_KEY = 3
 #: EC_PARAMS and VALUE; MODULUS to COEFFICIENT.
 _NUMBERS = (0x180, 0x11, *range(0x120, 0x129))
 
 
 def _read(content: bytes) -> list[tuple[int, int, bytes]]:
-    place, attributes = 8, []
+    place = 8
+    attributes = []
     while place < len(content):
         name, kind = (int.from_bytes(content[place + start : place + start + 8], "big") for start in (0, 8))
         place += 16

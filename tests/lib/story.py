@@ -320,8 +320,13 @@ def signing_entry(private_key: object, **changed: object) -> SigningKey:
     )
     key_id = canonical.hash_bytes(public_key)
     entry = {
-        **{"key_id": key_id, "usage": "signature", "algorithm": "ed25519", "host": "h", "place": "/k"},
-        **{"created": "2026-01-31T12:00:00Z", "public_key": public_key},
+        "key_id": key_id,
+        "usage": "signature",
+        "algorithm": "ed25519",
+        "host": "h",
+        "place": "/k",
+        "created": "2026-01-31T12:00:00Z",
+        "public_key": public_key,
         "proof": signing_proof.prove(private_key, key_id),
     }
     return SigningKey(**{**entry, **changed})
@@ -363,7 +368,8 @@ class Scene:
 
     def requester(self, host: Machine) -> dict:
         """Options of a requester whose key is on the host."""
-        key, certificate = host.folder / "requester.key", host.folder / "requester.pem"
+        key = host.folder / "requester.key"
+        certificate = host.folder / "requester.pem"
         if not key.exists():
             make_certificate(key, certificate, "requester", "EC:P-256", "digitalSignature")
         return {"signing_key": str(key), "signing_certificate": str(certificate)}

@@ -91,7 +91,8 @@ class TokenHost:
         for line in done.stdout.splitlines():
             name, dummy, value = line.strip().partition(":")
             if not line.startswith(" ") and "Object" in line:
-                kind, label = line.split()[0] if " Key Object" in line else "", ""
+                kind = line.split()[0] if " Key Object" in line else ""
+                label = ""
             elif name == "label":
                 label = value.strip()
             elif name == "ID" and kind:

@@ -156,7 +156,8 @@ def taken_out(host: Host, label: str) -> Any:
 
 def encrypted(folder: Path, public_key: bytes, text: bytes) -> Path:
     """A file with the text, encrypted by openssl to an RSA key."""
-    key, path = folder / "public.der", folder / "encrypted"
+    key = folder / "public.der"
+    path = folder / "encrypted"
     key.write_bytes(public_key)
     options = ["-pkeyopt", "rsa_padding_mode:pkcs1"]
     path.write_bytes(
@@ -178,7 +179,9 @@ def decrypted(host: Host, path: Path, public_key: bytes, token: str) -> bytes:
 
 def agreed(host: Host, folder: Path, public_key: bytes, token: str, curve: str = "P-256") -> bool:
     """Whether the token's EC key agrees on the same secret as openssl with a key of its own."""
-    other, own, peer = folder / "other.pem", folder / "own.der", folder / "peer.der"
+    other = folder / "other.pem"
+    own = folder / "own.der"
+    peer = folder / "peer.der"
     own.write_bytes(public_key)
     story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", other)
     secret = story.openssl("pkeyutl", "-derive", "-inkey", other, "-peerkey", own, "-peerform", "DER")
@@ -218,7 +221,8 @@ def archive_as_another_token(
     content = key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    key_id, groups = canonical.hash_bytes(public_key), parse_groups(scene.groups(), 2, times.now())
+    key_id = canonical.hash_bytes(public_key)
+    groups = parse_groups(scene.groups(), 2, times.now())
     keys = {}
     for agent in groups[0].agents:
         to = x509.load_der_x509_certificate(agent.wrapping_certificate).public_key()

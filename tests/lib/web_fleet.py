@@ -21,7 +21,9 @@ import yaml
 from openbao_cluster import wait
 
 CHECKOUT = Path(__file__).resolve().parents[2]
-WEBROOT, KEY, CERTIFICATE = "/var/www/html", "/etc/nginx/tls/www.key", "/etc/nginx/tls/www.pem"
+WEBROOT = "/var/www/html"
+KEY = "/etc/nginx/tls/www.key"
+CERTIFICATE = "/etc/nginx/tls/www.pem"
 _INSTALL = f"""
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-unsafe-io nginx
 echo 'server {{ listen 80; root {WEBROOT}; }}' >/etc/nginx/sites-enabled/default
@@ -38,8 +40,12 @@ def describe_key(name: str) -> dict:
     """The item of ``keyops_keys`` for nginx's key."""
     request = {"subject": f"CN={name}", "subject_alt_name": [f"DNS:{name}"], "extended_key_usage": ["serverAuth"]}
     return {
-        **{"key": KEY, "usage": "authentication", "algorithm": "ec-p256", "certificate": CERTIFICATE},
-        **{"request": {"path": "/etc/nginx/tls/www.csr", **request}, "reload": ["nginx"]},
+        "key": KEY,
+        "usage": "authentication",
+        "algorithm": "ec-p256",
+        "certificate": CERTIFICATE,
+        "request": {"path": "/etc/nginx/tls/www.csr", **request},
+        "reload": ["nginx"],
     }
 
 

@@ -85,7 +85,8 @@ def read_archive(path: str, list_path: str) -> Archive:
     """The directory with its list, whose path may be relative to it; raises OptionError."""
     if not os.path.isabs(path) or not os.path.isdir(path):
         raise OptionError(f"path: {path!r} is not the absolute path of a directory on this host")
-    root, list_path = os.path.realpath(path), os.path.realpath(os.path.join(path, list_path))
+    root = os.path.realpath(path)
+    list_path = os.path.realpath(os.path.join(path, list_path))
     rows, warnings = import_list.read(list_path)
     present = sorted(name for name in _walk(root) if os.path.join(root, name) != list_path)
     alike: dict[str, list[str]] = {}
@@ -148,7 +149,8 @@ def read_file(archive: Archive, line: int) -> ListedFile:
     """What a row's file holds; whatever is wrong with it is its ``problem``."""
     if line not in archive.names:
         return ListedFile(line, problem=FileMissing("the directory has no file of this name; correct the list"))
-    path, content = archive.locate(line), b""
+    path = archive.locate(line)
+    content = b""
     try:
         content = read_content(path)
         bundle = _decrypt(content, archive.rows[line])

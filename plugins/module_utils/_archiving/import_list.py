@@ -25,8 +25,11 @@ _LIMIT = 64 * 1024 * 1024
 #: Titles, empty rows and Excel's ``sep=`` may precede the header.
 _HEADER_WITHIN = 50
 _MARKS = {
-    **{codecs.BOM_UTF32_LE: "utf-32", codecs.BOM_UTF32_BE: "utf-32", codecs.BOM_UTF8: "utf-8-sig"},
-    **{codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"},
+    codecs.BOM_UTF32_LE: "utf-32",
+    codecs.BOM_UTF32_BE: "utf-32",
+    codecs.BOM_UTF8: "utf-8-sig",
+    codecs.BOM_UTF16_LE: "utf-16",
+    codecs.BOM_UTF16_BE: "utf-16",
 }
 #: XLSX and ODS; XLS and any workbook with a password.
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")

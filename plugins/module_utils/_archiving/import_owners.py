@@ -13,8 +13,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import n
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-_ALTERNATIVE_NAMES, _EMAIL_ADDRESS, _UPN = "2.5.29.17", "1.2.840.113549.1.9.1", "1.3.6.1.4.1.311.20.2.3"
-_OTHER_NAME, _RFC822_NAME = 0xA0, 0x81
+_ALTERNATIVE_NAMES = "2.5.29.17"
+_EMAIL_ADDRESS = "1.2.840.113549.1.9.1"
+_UPN = "1.3.6.1.4.1.311.20.2.3"
+_OTHER_NAME = 0xA0
+_RFC822_NAME = 0x81
 
 
 def choose(listed: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:

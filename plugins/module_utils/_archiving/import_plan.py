@@ -110,7 +110,8 @@ def _add_certificates(known: dict[str, dict[bytes, CertificateFacts]], new: Iter
 def _connect(files: dict[int, _Surveyed], lines_of: dict[str, list[int]]) -> Iterator[list[_Surveyed]]:
     """The files that share keys, directly or through other files. Both arguments are consumed."""
     for first in list(files):
-        members, waiting = [], [first]
+        members = []
+        waiting = [first]
         while waiting:
             if file := files.pop(waiting.pop(), None):
                 members.append(file)

@@ -56,7 +56,8 @@ def _seal_keys(task: HostTask, on_tokens: Any) -> dict[str, dict]:
 
 
 def _seal_file(examined: Examined, files: KeyReader, owned: tuple, challenge: dict) -> dict:
-    item, evidence = examined.item, examined.evidence
+    item = examined.item
+    evidence = examined.evidence
     key, private_key = files.load_sound(item["key"], item["passphrase"])
     if evidence is None or key.facts.key_id != evidence.facts.key_id:
         raise StateError(f"{item['key']} was replaced while it was being archived: run again")
@@ -81,6 +82,11 @@ def _encode(key: SealedKey, answer: str) -> dict:
         for group in key.groups
     ]
     return {
-        **{"key_id": key.key_id, "usage": key.usage, "digest": key.digest, "message": canonical.encode(key.message)},
-        **{"groups": groups, "possession": answer, "wrapping": key.wrapping},
+        "key_id": key.key_id,
+        "usage": key.usage,
+        "digest": key.digest,
+        "message": canonical.encode(key.message),
+        "groups": groups,
+        "possession": answer,
+        "wrapping": key.wrapping,
     }

@@ -110,7 +110,8 @@ def name_unused(parts: Sequence[CertificateFacts], path: Sequence[CertificateFac
 def _make_candidate(facts: CertificateFacts) -> _Candidate:
     issuer, dummy, subject = certificate_parts.read(facts.der, tolerant=True).fields[2:5]
     shown = describe.describe_certificate(facts)
-    begin, end = shown["not_before"] or "", shown["not_after"] or ""
+    begin = shown["not_before"] or ""
+    end = shown["not_after"] or ""
     return _Candidate(facts, _fold(subject), _fold(issuer), begin <= times.write_time(times.now()) < end, end)
 
 
@@ -122,7 +123,8 @@ def _fold(name: der.Element) -> bytes:
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:
     """The best certificate with the issuer's name. If its signature fails, the validation says so."""
-    last, seen = path[-1], {(one.subject, one.facts.key_id) for one in path}
+    last = path[-1]
+    seen = {(one.subject, one.facts.key_id) for one in path}
     named = [one for one in candidates if one.subject == last.issuer]
     signers = [one for one in named if _has_signed(one, last)]
     names = {subject for subject, dummy in seen}

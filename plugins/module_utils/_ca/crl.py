@@ -42,7 +42,8 @@ class Crl:
         """Raises OptionError for ``days``, and StateError if the CRL cannot be read."""
         if not 1 <= days <= 3650:
             raise OptionError("crl_days: it must be 1 to 3650")
-        self._authority, self._period = authority, datetime.timedelta(days=days)
+        self._authority = authority
+        self._period = datetime.timedelta(days=days)
         self.path, self._der_path = (os.path.join(records.path, name) for name in ("crl.pem", "crl.der"))
         found = safe_files.read_existing(self.path, _LIMIT)
         try:

@@ -40,7 +40,8 @@ def names_of(subject: x509.Name, alternatives: Sequence[x509.GeneralName]) -> li
 
 def list_beyond(constraints: x509.NameConstraints, names: Sequence[tuple[type, Any]]) -> list[str]:
     """The names that the constraints forbid, for people."""
-    permitted, excluded = constraints.permitted_subtrees or [], constraints.excluded_subtrees or []
+    permitted = constraints.permitted_subtrees or []
+    excluded = constraints.excluded_subtrees or []
     surplus = []
     for kind, value in names:
         fits = _FITS.get(kind.__name__, _leave_uncertain)
@@ -57,7 +58,8 @@ def _leave_uncertain(dummy_name: Any, dummy_base: Any) -> None:
 
 def _match_dns(name: str, base: str) -> bool | None:
     """None: a wildcard may stand for a name below ``base`` or not."""
-    name, base = name.lower(), base.lower()
+    name = name.lower()
+    base = base.lower()
     if not base or name == base or name.endswith("." + base.lstrip(".")):
         return True
     return None if name.startswith("*.") and base.endswith(name[1:]) else False
@@ -65,7 +67,8 @@ def _match_dns(name: str, base: str) -> bool | None:
 
 def _match_host(host: str, base: str) -> bool:
     """Of an address: one host, or with a dot in front all hosts below a domain."""
-    host, base = host.lower(), base.lower()
+    host = host.lower()
+    base = base.lower()
     return host.endswith(base) if base.startswith(".") else host == base
 
 
@@ -95,11 +98,9 @@ def _fold_names(part: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
 
 #: By the kind of name, whether one lies below a base: True, False, or None where that is not certain.
 _FITS: dict[str, Callable[[Any, Any], bool | None]] = {
-    **{
-        "DNSName": _match_dns,
-        "RFC822Name": _email,
-        "UniformResourceIdentifier": _match_uri,
-        "DirectoryName": _match_directory,
-    },
+    "DNSName": _match_dns,
+    "RFC822Name": _email,
+    "UniformResourceIdentifier": _match_uri,
+    "DirectoryName": _match_directory,
     "IPAddress": lambda name, base: name in base,
 }

@@ -42,7 +42,8 @@ def try_share(option: str, certificate: Any, key: Any) -> None:
         certificate: of cryptography.
         key: as ``personal_keys.opened`` gives it.
     """
-    recipient, text = certificate.public_bytes(Encoding.DER), os.urandom(32)
+    recipient = certificate.public_bytes(Encoding.DER)
+    text = os.urandom(32)
     try:
         opened = cms_open.open_with_key(cms_seal.seal_to_certificate(text, recipient), key, recipient)
     except (OpenError, TokenError) as error:
@@ -57,7 +58,8 @@ def try_share(option: str, certificate: Any, key: Any) -> None:
 
 def try_session_key(option: str, certificate: Any, key: Any) -> None:
     """Raise OpenError unless the key opens what a token wraps to it, in every way that tokens have."""
-    text, public_key = os.urandom(32), certificate.public_key()
+    text = os.urandom(32)
+    public_key = certificate.public_key()
     for name in wrapped_key.HASHES:
         method: Any = wrapped_key_open.make_oaep(name)
         try:

@@ -39,7 +39,8 @@ def read_note(state_dir: str, certificate_path: str) -> dict[str, str]:
 
 def keep(state_dir: str, refused: dict) -> None:
     """Store ``content`` under its serial number, and then the note for ``path``."""
-    content, note_path = refused["content"].encode(), locate_note(state_dir, refused["path"])
+    content = refused["content"].encode()
+    note_path = locate_note(state_dir, refused["path"])
     directory = os.path.dirname(note_path)
     # Two CAs may use the same serial number.
     reply = os.path.join(directory, f"{refused['serial']}-{canonical.hash_bytes(content)[:8]}.pem")

@@ -175,7 +175,8 @@ class TokenKeys:
                 raise KeyNotFound("there is no such key on the token; generate it with private_key first")
             if key.facts.bound_usage not in usages.SIGNING:
                 raise OptionError("possession.key: its token does not let it sign")
-        facts, handle = key.facts, key.handle
+        facts = key.facts
+        handle = key.handle
 
         def sign(message: bytes, hash_name: str | None) -> bytes:
             return signing.sign(handle, facts.algorithm, hash_name, message, key.login)

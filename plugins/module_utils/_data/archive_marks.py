@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
-ZIP, _TAR, _TAR_AT = b"PK\x03\x04", b"ustar", 257
+ZIP = b"PK\x03\x04"
+_TAR = b"ustar"
+_TAR_AT = 257
 #: How the first file in a .zip is called that is a document or a program.
 _DOCUMENTS = (b"[Content_Types].xml", b"mimetype", b"META-INF/", b"_rels/", b"docProps/")
 

@@ -30,7 +30,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 _NOT_READ = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")
 #: These may hold what nobody sees from outside.
 _MAY_HOLD = (ZIP, b"!BDN", *compression.BEGINNINGS)
-_LEAST_UNPACKED, _MOST_TIMES, _MOST_FILES = 1 << 30, 100, 1_000_000
+_LEAST_UNPACKED = 1 << 30
+_MOST_TIMES = 100
+_MOST_FILES = 1_000_000
 _PIECE = 1 << 20
 #: What the readers of archives raise for content that is cut off or altered; gzip and bzip2 do so with an OSError.
 _DAMAGES = (
@@ -87,7 +89,9 @@ class _Member:
     """One file of an archive: its name, and an open reader; None when it does not come out."""
 
     def __init__(self, name: str, reader: Any, left: list[int]) -> None:
-        self.name, self.reader, self._left = name, reader, left
+        self.name = name
+        self.reader = reader
+        self._left = left
 
     def read(self, size: int) -> bytes:
         try:

@@ -23,9 +23,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import opti
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
-GZIP, BZIP2, XZ, ZSTD = "gzip", "bzip2", "xz", "zstd"
+GZIP = "gzip"
+BZIP2 = "bzip2"
+XZ = "xz"
+ZSTD = "zstd"
 BEGINNINGS = {
-    **{b"\x1f\x8b\x08": GZIP, b"\xfd7zXZ\x00": XZ, b"\x28\xb5\x2f\xfd": ZSTD},
+    b"\x1f\x8b\x08": GZIP,
+    b"\xfd7zXZ\x00": XZ,
+    b"\x28\xb5\x2f\xfd": ZSTD,
     **{b"BZh%d1AY&SY" % level: BZIP2 for level in range(1, 10)},
 }
 KINDS = (GZIP, BZIP2, XZ, ZSTD)
@@ -51,7 +56,8 @@ def read_exactly(plain: Any, size: int) -> bytes:
     Raises:
         DataDamaged: what is compressed is cut off or altered.
     """
-    pieces, left = [], size
+    pieces = []
+    left = size
     try:
         while left and (piece := plain.read(min(left, _PIECE))):
             pieces.append(piece)

@@ -24,8 +24,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 
 _FORMAT = "keyops-data/1"
 _FIELDS = {
-    **{"src": str, "dest": str, "kind": str, "source": dict, "output": dict, "keys": list, "facts": dict},
-    **{"lines": list},
+    "src": str,
+    "dest": str,
+    "kind": str,
+    "source": dict,
+    "output": dict,
+    "keys": list,
+    "facts": dict,
+    "lines": list,
 }
 
 
@@ -113,14 +119,15 @@ def write(state_dir: str, done: Sequence[Done]) -> None:
     files = []
     for outcome in done:
         value = {
-            **{"format": _FORMAT, "src": outcome.source.src, "dest": outcome.source.dest, "kind": outcome.source.kind},
-            **{
-                "source": outcome.before,
-                "output": outcome.after,
-                "keys": sorted(outcome.key_ids),
-                "facts": outcome.facts,
-            },
-            **{"lines": list(outcome.lines)},
+            "format": _FORMAT,
+            "src": outcome.source.src,
+            "dest": outcome.source.dest,
+            "kind": outcome.source.kind,
+            "source": outcome.before,
+            "output": outcome.after,
+            "keys": sorted(outcome.key_ids),
+            "facts": outcome.facts,
+            "lines": list(outcome.lines),
         }
         path = os.path.join(find_folder(state_dir), f"{_make_name(outcome.source)}.json")
         files.append(safe_files.NewFile(path, canonical.dumps(value)))

@@ -86,7 +86,8 @@ def _count(text: bytes) -> dict[str, int]:
 
 def count_in_pieces(pieces: Iterable[bytes]) -> int:
     """How many encrypted messages a content has that comes in pieces."""
-    total, kept = 0, b""
+    total = 0
+    kept = b""
     for piece in pieces:
         text = kept + piece.translate(None, _LINE_ENDS)
         total += sum(_count(text).values()) - sum(_count(kept).values())

@@ -17,8 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError
 
-MESSAGE, CMS, MBOX, OUTLOOK = "message", "cms", "mbox", "pst"
-ARCHIVE, OTHER = "archive", "other"
+MESSAGE = "message"
+CMS = "cms"
+MBOX = "mbox"
+OUTLOOK = "pst"
+ARCHIVE = "archive"
+OTHER = "other"
 #: These are many files each.
 CONTAINERS = (OUTLOOK, ARCHIVE)
 #: How much of a file says what it is.

@@ -72,8 +72,11 @@ def recover(
     """
     files = list(list_files(job.src)) if files is None else files
     names = {file.path for file in files}
-    changed, outputs, large = False, set(), []
-    count, done = process_pool.count_processes_for(job.keys), 0
+    changed = False
+    outputs = set()
+    large = []
+    count = process_pool.count_processes_for(job.keys)
+    done = 0
     for batch in process_pool.work_in_order(
         lambda batch: _recover_batch(job, names, batch), process_pool.make_batches(files), count
     ):
@@ -113,7 +116,8 @@ def _recover_batch(job: Job, names: set[str], batch: list[File]) -> list[Result]
 
 
 def _recover_file(job: Job, names: set[str], file: File) -> Result:
-    src, dest = os.path.join(job.root, file.path), os.path.join(job.dest, file.path)
+    src = os.path.join(job.root, file.path)
+    dest = os.path.join(job.dest, file.path)
     if not file.is_regular:
         return Result(
             file,
@@ -191,7 +195,8 @@ def _recover_container(
     job: Job, result: Result, tally: Tally, progress: Callable[[int], object]
 ) -> tuple[bool, set[str]]:
     """What a file holds that is many files, below a folder beside it; as ``recover``."""
-    name, beside = result.file.path, None if job.check_mode else os.path.dirname(result.dest)
+    name = result.file.path
+    beside = None if job.check_mode else os.path.dirname(result.dest)
     try:
         with (
             streamed_output.opened(os.path.join(job.root, name)) as file,

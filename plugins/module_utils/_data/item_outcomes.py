@@ -20,7 +20,9 @@ from typing import Callable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import optional_programs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
 
-DECRYPTED, KEPT, FAILED = "decrypted", "kept", "failed"
+DECRYPTED = "decrypted"
+KEPT = "kept"
+FAILED = "failed"
 #: Failures that a result lists; the report has all of them.
 MOST_FAILURES = 100
 
@@ -166,8 +168,10 @@ class Tally:
         missing = optional_programs.list_missing() if "DataUnsupported" in self.reasons else []
         return {
             **({"missing_programs": missing} if missing else {}),
-            **{"items": sum(self.counts.values()), **self.counts},
-            **{"key_ids": dict(sorted(self.key_ids.items())), "reasons": dict(sorted(self.reasons.items()))},
+            "items": sum(self.counts.values()),
+            **self.counts,
+            "key_ids": dict(sorted(self.key_ids.items())),
+            "reasons": dict(sorted(self.reasons.items())),
             "failures": self.failures,
         }
 
@@ -177,7 +181,8 @@ class FileTally(Tally):
 
     def __init__(self, whole: Tally, path: str) -> None:
         super().__init__(os.path.join(whole.src, path))
-        self._whole, self._path = whole, path
+        self._whole = whole
+        self._path = path
 
     def add(self, item: Item, read: int = 0, written: int = 0) -> None:
         super().add(item, read, written)

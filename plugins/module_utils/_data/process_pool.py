@@ -37,7 +37,8 @@ _PIPE = 1 << 20
 _SET_PIPE_SIZE = 1031  # fcntl.F_SETPIPE_SZ, which Python has since 3.10
 #: Tasks under way for each process. A task is small and fits in a pipe; a result may be large, and is waited for.
 _UNDER_WAY = 2
-_BATCH_ITEMS, _BATCH_BYTES = 32, 2 << 20
+_BATCH_ITEMS = 32
+_BATCH_BYTES = 2 << 20
 
 
 def count_processes() -> int:
@@ -58,7 +59,8 @@ def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _i
         apart = batch and part_of(batch[0]) != part_of(item)
         if apart or len(batch) >= _BATCH_ITEMS or size >= _BATCH_BYTES:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(item)
         size += item.size
     if batch:
@@ -108,7 +110,9 @@ class _Worker:
     """The parent's end of one process."""
 
     def __init__(self, process: int, tasks: int, answers: int) -> None:
-        self.process, self._tasks, self._answers = process, tasks, answers
+        self.process = process
+        self._tasks = tasks
+        self._answers = answers
 
     def send(self, task: Any) -> None:
         try:
@@ -204,7 +208,8 @@ def _read(descriptor: int) -> bytes | None:
 
 def _read_exactly(descriptor: int, size: int) -> bytes | None:
     content = bytearray(size)
-    view, place = memoryview(content), 0
+    view = memoryview(content)
+    place = 0
     while place < size:
         count = os.readv(descriptor, [view[place:]])
         if not count:

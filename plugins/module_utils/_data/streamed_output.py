@@ -135,7 +135,8 @@ class Nowhere:
 
     def _is_next(self, file: int) -> bool:
         """Whether an open file goes on with exactly what was written."""
-        digest, left = hashlib.sha256(), self.size
+        digest = hashlib.sha256()
+        left = self.size
         while left and (chunk := os.read(file, min(left, _CHUNK))):
             digest.update(chunk)
             left -= len(chunk)
@@ -161,7 +162,10 @@ class Output(Nowhere):
 
     def __init__(self, path: str, folder: int, name: str, descriptor: int) -> None:
         super().__init__()
-        self.path, self._folder, self._hidden, self._descriptor = path, folder, name, descriptor
+        self.path = path
+        self._folder = folder
+        self._hidden = name
+        self._descriptor = descriptor
         self._waiting: list[bytes | memoryview] = []
         self._waiting_size = 0
 
@@ -180,7 +184,8 @@ class Output(Nowhere):
     def restart(self) -> None:
         """Forget what was written."""
         super().restart()
-        self._waiting, self._waiting_size = [], 0
+        self._waiting = []
+        self._waiting_size = 0
         try:
             os.ftruncate(self._descriptor, 0)
             os.lseek(self._descriptor, 0, os.SEEK_SET)
@@ -217,7 +222,8 @@ class Output(Nowhere):
 
     def _flush(self) -> None:
         content = b"".join(self._waiting)
-        self._waiting, self._waiting_size = [], 0
+        self._waiting = []
+        self._waiting_size = 0
         rest = memoryview(content)
         try:
             while rest:

@@ -183,7 +183,8 @@ class _Packed(streamed_output.Nowhere):
 
     def __init__(self, kind: str, output: Any) -> None:
         super().__init__()
-        self._packer, self._output = compression.begin_compression(kind), output
+        self._packer = compression.begin_compression(kind)
+        self._output = output
 
     def write(self, content: bytes | memoryview) -> None:
         super().write(content)

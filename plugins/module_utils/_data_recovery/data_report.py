@@ -28,7 +28,8 @@ class Report:
     """The file, or none at all when ``path`` is None."""
 
     def __init__(self, state_dir: str, path: str | None, option: str = "report") -> None:
-        self._path, self._option = path or "", option
+        self._path = path or ""
+        self._option = option
         self._noted = os.path.join(
             finished.find_folder(state_dir), f"{canonical.hash_bytes(os.fsencode(self._path))}.report"
         )
@@ -61,7 +62,8 @@ class Report:
 
     def update_text(self, text: str, check_mode: bool) -> bool:
         """As ``update``, of a text that is in memory."""
-        content, whole = text.encode("utf-8", "backslashreplace"), streamed_output.Nowhere()
+        content = text.encode("utf-8", "backslashreplace")
+        whole = streamed_output.Nowhere()
         whole.write(content)
         return self.update([whole], [content], check_mode)
 
@@ -69,7 +71,8 @@ class Report:
         with streamed_output.written(self._path) as report:
             for line in lines:
                 report.write(line)
-            after, before = report.finish(), self._read_state()
+            after = report.finish()
+            before = self._read_state()
             self._note([after] if before is None else [after, before])
             report.name(replacing=before is not None)
 

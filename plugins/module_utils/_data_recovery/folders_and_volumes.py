@@ -47,7 +47,8 @@ def _recover_files(job: Job, files: list[folder_contents.File], progress: Progre
 
 
 def _recover_maildir(job: Job, progress: Progress) -> None:
-    src, dest = job.source.src, job.source.dest
+    src = job.source.src
+    dest = job.source.dest
     before = maildir_contents.take_fingerprint(src)
     job.changed = maildir.recover(src, dest, job.keys, job.check_mode, job.tally, progress.bytes_of(0, job.tally))
     if others := list(maildir_contents.list_others(src)):

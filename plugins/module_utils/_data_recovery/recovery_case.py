@@ -95,7 +95,8 @@ def run(task: HostTask, places: Places) -> FlowResult:
     Relay in: ``{"keys": ...}`` as for ``opened_keys.open_key``; out: ``{"unclosed": bool, "summary": digest,
     "keys": [{"key_id", "record", "group", "agents", "agent_ids"}], "failed": int}``.
     """
-    state_dir, sources = places.state_dir, places.sources
+    state_dir = places.state_dir
+    sources = places.sources
     request_id = task.params["request_id"]
     request_id = "" if request_id is None else check_id(request_id, "request_id")
     if task.step == "layer_key":

@@ -52,7 +52,9 @@ class Work:
         Raises:
             FileError: something else is at the place of the report.
         """
-        self._task, self._state_dir, self._sources = task, places.state_dir, places.sources
+        self._task = task
+        self._state_dir = places.state_dir
+        self._sources = places.sources
         self._report = Report(places.state_dir, places.report)
         self._overview = Report(places.state_dir, places.overview, "overview")
         self._report.require_ours()
@@ -105,7 +107,8 @@ class Work:
 
     def decrypt(self, keys: Sequence[Decryptor]) -> None:
         """Do what is not done, after ``look``."""
-        self._keys, self._key_ids = keys, tuple(sorted(key.key_id for key in keys))
+        self._keys = keys
+        self._key_ids = tuple(sorted(key.key_id for key in keys))
         open_sources: dict[int, Source] = {}
         refused: dict[int, KeyopsError] = {}
         for number, source in self._kinds.items():
@@ -235,7 +238,8 @@ class Work:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import mailboxes, source_job
 
         self._progress.begin(source.src)
-        check_mode, path = self._task.check_mode, earlier_outcomes.name_items_file(self._state_dir, source)
+        check_mode = self._task.check_mode
+        path = earlier_outcomes.name_items_file(self._state_dir, source)
         try:
             with streamed_output.written_or_not(path, check_mode) as items:
                 tally = Tally(source.src, items.write)

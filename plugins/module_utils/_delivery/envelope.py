@@ -96,7 +96,8 @@ def as_mail(content: bytes, certificate: bytes, mail: Mail, media_type: str) -> 
 def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
     """DER ContentInfo with EnvelopedData (RFC 5652 section 6.1)."""
     to = cms_parts.read_certificate_recipient(certificate)
-    key, start = os.urandom(32), os.urandom(16)
+    key = os.urandom(32)
+    start = os.urandom(16)
     if to.is_rsa:
         try:
             wrapped = to.public_key.encrypt(key, rsa_padding.PKCS1v15())

@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12_kdf
 
-HMAC, PBMAC1 = "hmac", "pbmac1"
+HMAC = "hmac"
+PBMAC1 = "pbmac1"
 #: Java's old default was 100,000, ours is 600,000.
 MOST_ITERATIONS = 1_000_000
 
@@ -106,7 +107,8 @@ def _read_classic(kind: str, fields: list[der.Element], password: str) -> tuple[
         raise FormatError("the PKCS#12 file's MAC algorithm is unsupported")
     mac = Mac(HMAC, _HASHES[kind], fields[2].integer() if len(fields) == 3 else 1)
     _check_work(mac.iterations)
-    salt, size = _encode_octets(fields[1]), _encode_size(mac.hash)
+    salt = _encode_octets(fields[1])
+    size = _encode_size(mac.hash)
     return mac, (
         pkcs12_kdf.Derivation(encoded, salt, mac.iterations, mac.hash)(pkcs12_kdf.MAC, size)
         for encoded in pkcs12_kdf.list_encodings(password)
@@ -118,7 +120,8 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
     if len(parts) != 2 or len(parts[0]) != 2 or not parts[1] or der.read_dotted(parts[0][0]) != _PBKDF2:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
     parameters = parts[0][1].expect(der.SEQUENCE).children()
-    function, prf = der.read_dotted(parts[1][0]), der.read_dotted(parameters[-1].expect(der.SEQUENCE).children()[0])
+    function = der.read_dotted(parts[1][0])
+    prf = der.read_dotted(parameters[-1].expect(der.SEQUENCE).children()[0])
     if len(parameters) != 4 or function not in _HMACS or prf not in _HMACS:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
     salt, (iterations, size) = _encode_octets(parameters[0]), (parameters[1].integer(), parameters[2].integer())

@@ -67,14 +67,18 @@ def read(data: bytes) -> Iterator[Entry]:
         entry = _ENTRY.match(line)
         if entry is None:
             words, rest = _split_options(line)
-            entry, options = _ENTRY.match(rest), _names(words)
+            entry = _ENTRY.match(rest)
+            options = _names(words)
         if entry is not None:
             yield Entry(number, entry.group(1).decode("ascii"), _read_public_key(entry.group(2)), options)
 
 
 def _split_options(line: bytes) -> tuple[list[bytes], bytes]:
     """The options of a line, split at commas outside of quotes, and what follows them."""
-    words, start, quoted, place = [], 0, False, 0
+    words = []
+    start = 0
+    quoted = False
+    place = 0
     while place < len(line):
         byte = line[place : place + 1]
         if byte == b"\\" and line[place + 1 : place + 2] == b'"':

@@ -58,7 +58,8 @@ class Exclusions:
             if "/" in pattern.rstrip("/") and not os.path.isabs(pattern):
                 raise OptionError(f"search.exclude: {pattern!r} is neither an absolute path nor a name without a slash")
             (paths if os.path.isabs(pattern) else names).append(_make_expression(pattern.rstrip("/")))
-        self._name, self._path = _match_any(names), _match_any(paths)
+        self._name = _match_any(names)
+        self._path = _match_any(paths)
 
     def __call__(self, folder: str, name: str) -> bool:
         """Whether the entry of the folder is excluded."""

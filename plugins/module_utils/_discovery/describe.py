@@ -24,17 +24,32 @@ _LONGEST = 512
 _MOST_PURPOSES = 32
 #: RFC 4514 section 3; other attributes are named by their OIDs.
 _ATTRIBUTES = {
-    **{"2.5.4.3": "CN", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.6": "C"},
-    **{"2.5.4.9": "STREET", "0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID"},
+    "2.5.4.3": "CN",
+    "2.5.4.7": "L",
+    "2.5.4.8": "ST",
+    "2.5.4.10": "O",
+    "2.5.4.11": "OU",
+    "2.5.4.6": "C",
+    "2.5.4.9": "STREET",
+    "0.9.2342.19200300.100.1.25": "DC",
+    "0.9.2342.19200300.100.1.1": "UID",
 }
 #: Tags of the string types, and how they are encoded; T61String is read as what everybody writes into it.
 _STRINGS = {
-    **{0x0C: "utf-8", 0x12: "ascii", 0x13: "ascii", 0x14: "latin-1", 0x16: "ascii", 0x1A: "ascii"},
-    **{0x1C: "utf-32-be", 0x1E: "utf-16-be"},
+    0x0C: "utf-8",
+    0x12: "ascii",
+    0x13: "ascii",
+    0x14: "latin-1",
+    0x16: "ascii",
+    0x1A: "ascii",
+    0x1C: "utf-32-be",
+    0x1E: "utf-16-be",
 }
-_UTC_TIME, _GENERALIZED_TIME = 0x17, 0x18
+_UTC_TIME = 0x17
+_GENERALIZED_TIME = 0x18
 _TIME = re.compile(rb"([0-9]{2})?([0-9]{2})([0-9]{2})([0-9]{2})([0-9]{2})([0-9]{2})([0-9]{2})Z\Z")
-_SUBJECT_KEY_ID, _AUTHORITY_KEY_ID = "2.5.29.14", "2.5.29.35"
+_SUBJECT_KEY_ID = "2.5.29.14"
+_AUTHORITY_KEY_ID = "2.5.29.35"
 
 
 def describe_certificate(facts: CertificateFacts) -> dict:

@@ -80,7 +80,8 @@ def read(data: bytes) -> Contents:
     """What is in a file with this content."""
     if data.startswith(_UTF_16) or _BEGIN_WIDE in data:
         data = data.replace(b"\0", b"")
-    is_pem, is_encoded = _BEGIN in data, _BEGIN_ENCODED in data
+    is_pem = _BEGIN in data
+    is_encoded = _BEGIN_ENCODED in data
     is_binary = data[:1] == b"\x30" or data[:4] in keystore.CONTAINERS
     keys, beyond = _bound(list(_find_keys(data, is_pem, is_encoded)))
     # Most files have none of this, and are not searched any further.

@@ -202,7 +202,9 @@ class _Search:
 
     def _search_folders(self) -> frozenset[str]:
         """The folders with keys that were read plainly (see Inventory)."""
-        plain, has_keys, has_trouble = set(), False, False
+        plain = set()
+        has_keys = False
+        has_trouble = False
         links = elsewhere = cut = 0
         flat, deep = ((), self._wanted.paths) if self._wanted.recursive else (self._wanted.paths, ())
         for step in self._walk.run(flat, deep):
@@ -217,7 +219,8 @@ class _Search:
             else:
                 cut += step.is_cut
                 keys, trouble = self._take(step)
-                has_keys, has_trouble = has_keys or keys, has_trouble or trouble
+                has_keys = has_keys or keys
+                has_trouble = has_trouble or trouble
         for count, text in (
             (links, "symbolic links were not followed"),
             (elsewhere, "directories on other file systems were skipped"),
@@ -303,7 +306,8 @@ class _Search:
         if not self._wanted.passphrases:
             return
         deadline = self._wanted.bounds.deadline
-        closed, self._keys = self._keys, []
+        closed = self._keys
+        self._keys = []
         untried = 0
         for placed in closed:
             if not placed.key.sealed or time.monotonic() >= deadline:

@@ -118,7 +118,8 @@ def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
     Raises:
         KeyNotFound: something else is wanted of it.
     """
-    newest, wanted = plan.known[-1], {source.key_id for source in plan.sources}
+    newest = plan.known[-1]
+    wanted = {source.key_id for source in plan.sources}
     had = {key["key_id"] for key in newest.keys}
     compared = ("format", "profile", "mac", "form", "windows_provider")
     differs = [name for name in compared if newest.facts.get(name) != plan.facts.get(name)]

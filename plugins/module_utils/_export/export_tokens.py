@@ -53,7 +53,8 @@ class Cards:
     """The owners' tokens, open."""
 
     def __init__(self, tokens: OpenTokens, state_dir: str | None) -> None:
-        self._tokens, self._state_dir = tokens, state_dir
+        self._tokens = tokens
+        self._state_dir = state_dir
         for token in tokens.all:
             token.objects = objects.survey(token.session)
 
@@ -104,7 +105,8 @@ class Cards:
         )
 
     def _require_free(self, wish: Wish, source: Source, token: OpenToken) -> None:
-        label, object_id = _choose_label(wish, source), _make_object_id(wish, source).hex()
+        label = _choose_label(wish, source)
+        object_id = _make_object_id(wish, source).hex()
         for key in token.objects:
             if (
                 key.kind == "private_key"
@@ -135,7 +137,8 @@ class Cards:
         Raises:
             TokenError: the token refuses, or made it otherwise; nothing is left of it.
         """
-        token, object_id = self._token_of(wish), _make_object_id(wish, source)
+        token = self._token_of(wish)
+        object_id = _make_object_id(wish, source)
         with named(wish.dest):
             leftovers.remove_unwritten(token.session)
             for item in token.objects:

@@ -27,13 +27,27 @@ SECOND_VERSION = "keyops-record/2"
 
 MOST_AGENTS = 255
 _FIELDS = {
-    **{"key_id": str, "number": int, "key_owner": str, "usage": str, "algorithm": str, "public_key": str},
-    **{"host": str, "place": str, "created": str, "sealed_key": str, "certificates": list, "groups": list},
+    "key_id": str,
+    "number": int,
+    "key_owner": str,
+    "usage": str,
+    "algorithm": str,
+    "public_key": str,
+    "host": str,
+    "place": str,
+    "created": str,
+    "sealed_key": str,
+    "certificates": list,
+    "groups": list,
 }
 _GROUP = {"name": str, "threshold": int, "kek_id": str, "agents": list}
 _AGENT = {
-    **{"name": str, "agent_id": str, "encryption_certificate": str, "signing_certificate": str},
-    **{"share_digest": str, "share": str},
+    "name": str,
+    "agent_id": str,
+    "encryption_certificate": str,
+    "signing_certificate": str,
+    "share_digest": str,
+    "share": str,
 }
 #: What version 2 has beside.
 _TOKEN_FIELDS = {**_FIELDS, "wrapping": str}
@@ -175,8 +189,10 @@ def check_id(value: str, option: str) -> str:
 def _dump_group(group: RecordedGroup, from_token: bool) -> dict:
     agents = [
         {
-            **{"name": agent.name, "agent_id": agent.agent_id},
-            **{"share_digest": agent.share_digest, "share": agent.share},
+            "name": agent.name,
+            "agent_id": agent.agent_id,
+            "share_digest": agent.share_digest,
+            "share": agent.share,
             "encryption_certificate": canonical.encode(agent.encryption_certificate),
             "signing_certificate": canonical.encode(agent.signing_certificate),
             **({"wrapping_certificate": canonical.encode(agent.wrapping_certificate)} if from_token else {}),

@@ -14,7 +14,9 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 
-_GROUPS, _DIGITS, _FACTOR = 8, 6, 11
+_GROUPS = 8
+_DIGITS = 6
+_FACTOR = 11
 
 
 def write(digest: str) -> str:

@@ -48,7 +48,9 @@ class Draft:
     """A file that is complete but for its name."""
 
     def __init__(self, file: NewFile, folder: int, ids: tuple[int, int]) -> None:
-        self.file, self.folder, self.name = file, folder, os.path.basename(file.path)
+        self.file = file
+        self.folder = folder
+        self.name = os.path.basename(file.path)
         self.hidden: str | None = None
         self.descriptor = self._open()
         try:

@@ -24,7 +24,10 @@ _OF_CONTENT = ("security.ima", "security.evm")
 
 #: The list's form in the kernel's interface: a version, then tag, rights and number of each entry.
 _VERSION, _ENTRY = struct.Struct("<I"), struct.Struct("<HHI")
-_OWNER, _GROUP, _MASK, _OTHERS = 0x01, 0x04, 0x10, 0x20
+_OWNER = 0x01
+_GROUP = 0x04
+_MASK = 0x10
+_OTHERS = 0x20
 
 
 def hand_on(old: int, new: int, mode: int) -> None:
@@ -33,7 +36,8 @@ def hand_on(old: int, new: int, mode: int) -> None:
     Raises:
         OSError: this process may not set one of them. Without it a service could lose its key unseen.
     """
-    before, wanted = _read(new), _read(old)
+    before = _read(new)
+    wanted = _read(old)
     if _ACCESS in before and _ACCESS not in wanted:
         os.removexattr(new, _ACCESS)  # the folder's default list, which the old file did not have
     for name, value in wanted.items():

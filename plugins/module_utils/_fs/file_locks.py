@@ -111,7 +111,9 @@ class _NamedLock:
     """A lock and its file."""
 
     def __init__(self, folder: int, folder_path: str, name: str) -> None:
-        self._folder, self._name, self._file = folder, name, -1
+        self._folder = folder
+        self._name = name
+        self._file = -1
         self.path = f"{folder_path}/{name}"
 
     def take(self) -> bool:

@@ -147,7 +147,8 @@ def _walk(path: str, access: int, way: dict[int, str] | None = None) -> int:
     """The folder's descriptor; with ``way``, all links are followed, and who owns them and the folders is noted."""
     current = os.open("/", _O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        parts, links = deque(part for part in path.split("/") if part not in ("", ".")), 0
+        parts = deque(part for part in path.split("/") if part not in ("", "."))
+        links = 0
         while parts:
             part = parts.popleft()
             status = os.stat(part, dir_fd=current, follow_symlinks=False)
@@ -157,7 +158,8 @@ def _walk(path: str, access: int, way: dict[int, str] | None = None) -> int:
                 parts.extendleft(reversed([part for part in target.split("/") if part not in ("", ".")]))
                 if not target.startswith("/"):
                     continue
-                part, after = "/", current
+                part = "/"
+                after = current
             # O_NOFOLLOW: a component that became a link after the look above is an error, never followed.
             after = os.open(part, _O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=current)
             os.close(current)

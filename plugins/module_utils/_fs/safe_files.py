@@ -308,7 +308,8 @@ def _read_open(file: int, path: str, limit: int) -> ExistingFile:
 
 
 def _read_all(file: int, limit: int) -> bytes:
-    chunks, rest = [], limit + 1
+    chunks = []
+    rest = limit + 1
     while rest:
         chunk = os.read(file, rest)
         if not chunk:

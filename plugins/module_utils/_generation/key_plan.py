@@ -220,7 +220,8 @@ def decide(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool) 
     if existing is None:
         replaced = wish.lost == "replace" or wish.regenerate == "always"
         return Decision(wish, None, "lose" if belongs and not replaced else "create")
-    different, unprotected = list_differences(wish, existing), place.unprotected(wish, existing)
+    different = list_differences(wish, existing)
+    unprotected = place.unprotected(wish, existing)
     differing = "; ".join((*different, *unprotected))
     if _is_replaced(wish.regenerate, different, unprotected):
         return Decision(wish, existing, "replace")

@@ -70,18 +70,21 @@ def _predict_facts(decision: Decision, before: dict) -> dict:
 
 
 def _predict_protection(decision: Decision) -> dict:
-    wish, file = decision.wish, decision.existing.file if decision.existing else None
+    wish = decision.wish
+    file = decision.existing.file if decision.existing else None
     if file is None:
-        mode, owner, group = wish.mode or NEW_MODE, _name_user(), identify_group()
+        mode = wish.mode or NEW_MODE
+        owner = _name_user()
+        group = identify_group()
     elif decision.action == "adjust":
-        mode, owner, group = wish.mode or file.mode, file.owner, file.group
+        mode = wish.mode or file.mode
+        owner = file.owner
+        group = file.group
     else:
         protection = choose_next_protection(file, wish.mode, wish.owner, wish.group)
         mode = protection["mode"]
-        owner, group = (
-            file.owner if protection["owner"] else _name_user(),
-            file.group if protection["group"] else identify_group(),
-        )
+        owner = file.owner if protection["owner"] else _name_user()
+        group = file.group if protection["group"] else identify_group()
     return {"mode": f"{mode:04o}", "owner": wish.owner or owner, "group": wish.group or group}
 
 

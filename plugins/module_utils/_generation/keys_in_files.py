@@ -56,7 +56,8 @@ class Files:
     """The place of keys in files."""
 
     def __init__(self, state_dir: str, only_looks: bool) -> None:
-        self._state_dir, self._only_looks = state_dir, only_looks
+        self._state_dir = state_dir
+        self._only_looks = only_looks
 
     def survey(self, wishes: Sequence[Wish]) -> list[ExistingKey | None]:
         """The existing key for each wish, after what killed runs left in these folders is removed.
@@ -237,7 +238,8 @@ def _is_new_keystore(wish: Wish) -> bool:
 
 def _check_keystore(decision: Decision) -> None:
     """A recovery writes PEM, and nothing notices that a PKCS#12 file is lost: so no archived key lives in one."""
-    wish, existing = decision.wish, decision.existing
+    wish = decision.wish
+    existing = decision.existing
     if not (existing.facts.container == "pkcs12" if existing else _is_new_keystore(wish)):
         return
     if wish.usage in NONSIGNING:
@@ -254,7 +256,8 @@ def _check_keystore(decision: Decision) -> None:
 def _serialize(key: PrivateKey, wish: Wish) -> bytes:
     if not _is_new_keystore(wish):
         return key_file.serialize(key, wish.passphrase)
-    keystores, alias = key_bundles.import_keystores(), os.path.splitext(os.path.basename(wish.path))[0]
+    keystores = key_bundles.import_keystores()
+    alias = os.path.splitext(os.path.basename(wish.path))[0]
     return keystores.write(keystores.Keystore(key, alias), [], wish.passphrase)
 
 
@@ -293,7 +296,8 @@ def _read_back(new: _New) -> tuple[Decision, ExistingKey | None]:
 
 
 def _make_file(decision: Decision, content: bytes) -> safe_files.NewFile:
-    wish, old = decision.wish, decision.existing.present_file if decision.existing else None
+    wish = decision.wish
+    old = decision.existing.present_file if decision.existing else None
     protection = choose_next_protection(old, wish.mode, wish.owner, wish.group)
     return safe_files.NewFile(wish.path, content, **protection, inherits=True)
 

@@ -67,7 +67,8 @@ class Tokens:
             wishes: all of this task that are on tokens.
             only_looks: change nothing: no lock, nothing taken away.
         """
-        self._state_dir, self._only_looks = state_dir, only_looks
+        self._state_dir = state_dir
+        self._only_looks = only_looks
         self._requests = KeptRequests(state_dir)
         asked = [Asked(wish.key, wish.token.uri, wish.token.pin) for wish in wishes]
         self._tokens = OpenTokens(asked, lock_folder(state_dir, only_looks), missing_ok=only_looks)
@@ -206,7 +207,8 @@ class Tokens:
             HalvesDiffer, NotArchivedRefused: a key that is to go because it is archived is not shown to be that key.
         """
         token_refusals.require_archived_itself(decision)
-        wish, token = decision.wish, self._tokens.of(decision.wish.key)
+        wish = decision.wish
+        token = self._tokens.of(decision.wish.key)
         if decision.action == "keep" and wish.token.request is not None and token is not None and token.copies:
             self._warn_without_request(decision)
         if token is None or decision.action not in ("create", "replace"):
@@ -287,8 +289,10 @@ class Tokens:
 
     def _make_draft(self, decision: Decision, unkept: contextlib.ExitStack) -> Draft:
         """A new pair, which goes with ``unkept`` unless it is kept before."""
-        wish, token = decision.wish, self._open(decision.wish)
-        uri, nonsigning = wish.token.uri, wish.usage in NONSIGNING
+        wish = decision.wish
+        token = self._open(decision.wish)
+        uri = wish.token.uri
+        nonsigning = wish.usage in NONSIGNING
         extractable = nonsigning and wish.token.archive != "never" and token.copies
         new = NewKey(
             *(wish.new_algorithm, wish.usage, uri.label, uri.object_id),

@@ -44,7 +44,8 @@ def read(item: dict, uri: TokenUri) -> TokenWish:
     Raises:
         OptionError, AlgorithmError: one is wrong, or does not fit the usage.
     """
-    usage, archive = item["usage"], item.get("archive") or "possible"
+    usage = item["usage"]
+    archive = item.get("archive") or "possible"
     if archive == "required" and usage is not None and usage not in NONSIGNING:
         raise OptionError(
             f"archive: a key of the usage {usage} is a signing key, which is never archived; leave it out"

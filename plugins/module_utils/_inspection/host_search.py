@@ -93,7 +93,8 @@ def run(options: dict | None, places: ssh.SshPlaces) -> Searched | None:
 
 def _sort_folders(options: dict) -> tuple[list[str], list[str]]:
     """The existing folders, and a sentence for each other path."""
-    paths, missing_paths = options["paths"], options["missing_paths"]
+    paths = options["paths"]
+    missing_paths = options["missing_paths"]
     folders = [path for path in paths if missing_paths == "fail" or os.path.isdir(path)]
     folder_certificates.check_folders([*folders, *(path for path in paths if not os.path.isabs(path))], "search.paths")
     # What exists and is no folder, such as a link to nowhere, is never passed over.
@@ -169,7 +170,8 @@ def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str]
 
 
 def _make_entry_row(placed: PlacedEntry, public_keys: dict[str, str], keys: set[str]) -> dict:
-    entry, place = placed.entry, placed.place
+    entry = placed.entry
+    place = placed.place
     key_id = algorithm = None
     if entry.public_key is not None:
         key_id, algorithm = _identify(entry.public_key)

@@ -66,11 +66,15 @@ class KeyOnToken:
 
     def row(self) -> dict | None:
         """What the module returns of its place, or None without a token."""
-        token, private = self.token, self.private
+        token = self.token
+        private = self.private
         if token is None:
             return None
         return {
-            **{"label": token.label, "serial": token.serial, "manufacturer": token.manufacturer, "model": token.model},
+            "label": token.label,
+            "serial": token.serial,
+            "manufacturer": token.manufacturer,
+            "model": token.model,
             "object": reading.show(private.label) if private else None,
             "id": private.object_id if private else None,
             "key_type": private.key_type if private else None,

@@ -175,7 +175,8 @@ def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
 
 
 def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
-    place, item = found.place, proposal.item
+    place = found.place
+    item = proposal.item
     if algorithm in _algorithms.ALGORITHMS:
         item["algorithm"] = algorithm
     else:
@@ -227,7 +228,8 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
 
 
 def _add_request(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
-    item, algorithm = proposal.item, evidence.facts.algorithm
+    item = proposal.item
+    algorithm = evidence.facts.algorithm
     if _algorithms.can_only_agree(algorithm) or (algorithm.startswith("rsa-") and int(algorithm[4:]) < 2048):
         proposal.notes.append(f"no CSR is written for a key of the type {algorithm}, so the item has no request")
         return

@@ -94,7 +94,8 @@ def _read(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
 
 
 def _show(certificate: CertificateFacts) -> str:
-    bits, purposes = ", ".join(certificate.key_usage or ()), ", ".join(_name_purposes(certificate))
+    bits = ", ".join(certificate.key_usage or ())
+    purposes = ", ".join(_name_purposes(certificate))
     return f"keyUsage {bits or '(none)'} and extendedKeyUsage {purposes or '(none)'}"
 
 

@@ -27,7 +27,8 @@ _PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x0
 
 def is_wanted(item: Mapping) -> bool:
     """Whether an item keeps its certificate in the key's own file."""
-    key, certificate = item.get("key"), item.get("certificate")
+    key = item.get("key")
+    certificate = item.get("certificate")
     return bool(key and certificate) and os.path.normpath(str(key)) == os.path.normpath(str(certificate))
 
 

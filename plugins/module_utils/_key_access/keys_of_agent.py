@@ -43,7 +43,8 @@ def choose_post_quantum_key(params: dict, other: str) -> Callable[[], Any] | Non
         other: the option of another key. Where the task names none, it is the file that the role agent made beside that
             one, with the same passphrase.
     """
-    path, passphrase = params["post_quantum_key"], params["post_quantum_key_passphrase"]
+    path = params["post_quantum_key"]
+    passphrase = params["post_quantum_key_passphrase"]
     if path is None and not reference.is_token(params[other]):
         beside = os.path.join(os.path.dirname(reference.parse_path(params[other]).path), _NAME)
         path = beside if os.path.lexists(beside) else None

@@ -172,7 +172,9 @@ class OpenTokens:
             lock_in: the state folder that holds the locks; None to take none (check mode makes no folder).
             missing_ok: a missing token is no error; in check mode the same run would have made it.
         """
-        self._asked, self._lock_in, self._missing_ok = asked, lock_in, missing_ok
+        self._asked = asked
+        self._lock_in = lock_in
+        self._missing_ok = missing_ok
         self._of: dict[str, OpenToken] = {}
         self._known: dict[tuple, OpenToken] = {}
         self.all: list[OpenToken] = []
@@ -218,7 +220,8 @@ class OpenTokens:
         self._of[asked.key] = token
 
     def _find_token(self, uri: TokenUri, pin: str) -> OpenToken:
-        path, parts = str(uri.module_path), {part: getattr(uri, part) for part in _TOKEN_PARTS}
+        path = str(uri.module_path)
+        parts = {part: getattr(uri, part) for part in _TOKEN_PARTS}
         name = (path, *parts.values())
         if name not in self._known:
             facts, token = libraries.find(libraries.load(path), parts)

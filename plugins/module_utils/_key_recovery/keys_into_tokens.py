@@ -133,8 +133,10 @@ class TokenPlaces:
             OpenError: no agent's session key unwraps it.
             WrongKeyRecovered: it is another key.
         """
-        place, new = self._places[key_id], self._make_trial_key(key_id, record)
-        envelope, problems = Envelope(wrapped.wrapping, wrapped.blob), []
+        place = self._places[key_id]
+        new = self._make_trial_key(key_id, record)
+        envelope = Envelope(wrapped.wrapping, wrapped.blob)
+        problems = []
         one_time = unwrapping.find_one_time_key(place.token.objects, request.token_key)
         for agent, released in wrapped.session_keys:
             try:
@@ -153,7 +155,8 @@ class TokenPlaces:
         Raises:
             OpenError: the token unwraps it in no way that is known here.
         """
-        place, new = self._places[key_id], self._make_trial_key(key_id, record)
+        place = self._places[key_id]
+        new = self._make_trial_key(key_id, record)
         one_time = unwrapping.find_one_time_key(place.token.objects, request.token_key)
         content = key_file.to_cryptography(key).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
         problems = []
@@ -177,7 +180,8 @@ class TokenPlaces:
         Raises:
             TokenError: the token refuses, or made it otherwise; nothing is left of it.
         """
-        place, ready = self._places[key_id], self._ready[key_id]
+        place = self._places[key_id]
+        ready = self._ready[key_id]
         for leftover in place.token.objects:  # what a killed run left; the private half first, as always
             if _is_part(leftover, place, key_id):
                 key_pairs.destroy_object(leftover)

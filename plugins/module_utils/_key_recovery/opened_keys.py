@@ -126,7 +126,8 @@ def require_agreed(opened: open_requests.OpenRequest | None, params: dict) -> No
 def require_places(opened: open_requests.OpenRequest, items: list[dict]) -> None:
     """Raise RequestMismatch for a place that the agents did not see."""
     for item in items:
-        requested, place = opened.request.place_of(item["key_id"]), item["key"]
+        requested = opened.request.place_of(item["key_id"])
+        place = item["key"]
         if requested != place and (requested or reference.is_token(place)):
             raise RequestMismatch(
                 f"{place}: the recovery request that the agents saw sends key {item['key_id'][:16]}... to "

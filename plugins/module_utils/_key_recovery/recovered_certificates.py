@@ -128,7 +128,8 @@ def diff(certificates: Mapping[str, Certificates]) -> list[dict]:
     return [
         {
             **dict.fromkeys(("before_header", "after_header"), file.path),
-            **{"before": {"certificates_of": key_id if seen else None}, "after": {"certificates_of": key_id}},
+            "before": {"certificates_of": key_id if seen else None},
+            "after": {"certificates_of": key_id},
         }
         for key_id, of_key in certificates.items()
         for file, seen in of_key.files

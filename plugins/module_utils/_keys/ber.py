@@ -71,7 +71,9 @@ class _Reader:
         data = self._data
         if len(data) < place + 2 or data[place] & 0x1F == 0x1F:
             raise FormatError("BER: truncated, or an unsupported tag")
-        tag, size, start = data[place], data[place + 1], place + 2
+        tag = data[place]
+        size = data[place + 1]
+        start = place + 2
         if size == 0x80:
             return tag, None, start
         if size & 0x80:

@@ -16,11 +16,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.der import Element
 
-CERTIFICATE, REQUEST = "certificate", "certificate request"
+CERTIFICATE = "certificate"
+REQUEST = "certificate request"
 
 #: extensionRequest (PKCS#9, RFC 2985 section 5.4.2) and Microsoft's older one (szOID_CERT_EXTENSIONS, [MS-WCCE]).
 _EXTENSION_REQUESTS = ("1.2.840.113549.1.9.14", "1.3.6.1.4.1.311.2.1.14")
-_BOOLEAN, _ATTRIBUTES, _VERSION, _EXTENSIONS = 0x01, 0xA0, 0xA0, 0xA3
+_BOOLEAN = 0x01
+_ATTRIBUTES = 0xA0
+_VERSION = 0xA0
+_EXTENSIONS = 0xA3
 
 
 @dataclass(frozen=True)

@@ -55,14 +55,14 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
     """
     arguments: tuple
     if isinstance(key, rsa.RSAPrivateKey):
-        made, arguments = (
-            _in_memory(builder, rsa.generate_private_key(65537, 2048)),
-            (padding.PKCS1v15(), hashes.SHA256()),
-        )
+        made = _in_memory(builder, rsa.generate_private_key(65537, 2048))
+        arguments = (padding.PKCS1v15(), hashes.SHA256())
     elif isinstance(key, ec.EllipticCurvePrivateKey):
-        made, arguments = _in_memory(builder, ec.generate_private_key(ec.SECP256R1())), (ec.ECDSA(hashes.SHA256()),)
+        made = _in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
+        arguments = (ec.ECDSA(hashes.SHA256()),)
     else:
-        made, arguments = _in_memory(builder, ed25519.Ed25519PrivateKey.generate()), ()
+        made = _in_memory(builder, ed25519.Ed25519PrivateKey.generate())
+        arguments = ()
     content, method, dummy = (part.whole for part in der.read_sequence(made.public_bytes(serialization.Encoding.DER)))
     signed = der.write(der.SEQUENCE, content, method, der.write_bits(key.sign(content, *arguments)))
     is_certificate = isinstance(builder, x509.CertificateBuilder)

@@ -16,8 +16,13 @@ from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
-INTEGER, BIT_STRING, OCTET_STRING, NULL, OID = 0x02, 0x03, 0x04, 0x05, 0x06
-SEQUENCE, SET = 0x30, 0x31
+INTEGER = 0x02
+BIT_STRING = 0x03
+OCTET_STRING = 0x04
+NULL = 0x05
+OID = 0x06
+SEQUENCE = 0x30
+SET = 0x31
 
 #: Files of other people come here too. These keep the work for a file in proportion to its size.
 _MOST_CHILDREN = 20_000
@@ -37,7 +42,8 @@ class Element(NamedTuple):
         Raises:
             FormatError: the content is not a row of DER elements.
         """
-        elements, place = [], 0
+        elements = []
+        place = 0
         while place < len(self.body):
             elements.append(_read_at(self.body, place))
             place += len(elements[-1].whole)
@@ -155,7 +161,8 @@ def read_dotted(element: Element) -> str:
 def _read_dotted(body: bytes) -> str:
     if not 0 < len(body) <= _LONGEST_OID or body[-1] & 0x80:
         raise FormatError("DER: not an object identifier")
-    numbers, number = [], 0
+    numbers = []
+    number = 0
     for byte in body:
         number = number << 7 | byte & 0x7F
         if not byte & 0x80:
@@ -169,7 +176,8 @@ def _read_at(data: bytes, place: int) -> Element:
     """The element that begins at a place."""
     if len(data) < place + 2 or data[place] & 0x1F == 0x1F:
         raise FormatError("DER: truncated, or not DER")
-    size, start = data[place + 1], place + 2
+    size = data[place + 1]
+    start = place + 2
     if size & 0x80:
         count = size & 0x7F
         length = data[start : start + count]

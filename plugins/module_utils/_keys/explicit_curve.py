@@ -42,7 +42,8 @@ def read(parameters: der.Element) -> tuple[str, bytes]:
     fields = parameters.expect(der.SEQUENCE).children()
     if _list_tags(fields[:5]) != [der.INTEGER, der.SEQUENCE, der.SEQUENCE, der.OCTET_STRING, der.INTEGER]:
         raise FormatError(_UNKNOWN)
-    field, coefficients = fields[1].children(), fields[2].children()[:2]
+    field = fields[1].children()
+    coefficients = fields[2].children()[:2]
     if _list_tags([*field, *coefficients]) != [der.OID, der.INTEGER, der.OCTET_STRING, der.OCTET_STRING]:
         raise FormatError(_UNKNOWN)
     a, b = (int.from_bytes(element.body, "big") for element in coefficients)

@@ -252,7 +252,8 @@ def _read_algorithm(algorithm: der.Element) -> tuple[str, der.Element | None, bo
     fields = algorithm.expect(der.SEQUENCE).children()
     if not 1 <= len(fields) <= 2:
         raise FormatError("not a public key")
-    kind, parameters = der.read_dotted(fields[0]), fields[1] if len(fields) == 2 else None
+    kind = der.read_dotted(fields[0])
+    parameters = fields[1] if len(fields) == 2 else None
     canonical = b""
     if kind == RSA:
         canonical = der.oid(RSA) + der.write(der.NULL)

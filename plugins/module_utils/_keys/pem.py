@@ -73,7 +73,8 @@ class Piece:
             raise FormatError(f"the PEM block is not base64{pem_causes.explain_body(self.body)}") from error
 
     def _split(self) -> tuple[bytes, bytes]:
-        text, headers = self.body.lstrip(), b""
+        text = self.body.lstrip()
+        headers = b""
         while match := _HEADER.match(text):
             headers += b"".join(line.rstrip() + b"\n" for line in match.group().splitlines() if line.strip())
             text = text[match.end() :]

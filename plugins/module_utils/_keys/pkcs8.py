@@ -29,7 +29,8 @@ _ATTRIBUTES, _PUBLIC_KEY = 0xA0, 0x81
 #: [0] in an ECPrivateKey.
 _CURVE = 0xA0
 _RSA_LIMIT = 16384
-_DSA_LIMIT, _DSA_ORDER_LIMIT = 8192, 512
+_DSA_LIMIT = 8192
+_DSA_ORDER_LIMIT = 512
 
 
 @dataclass(frozen=True)
@@ -86,7 +87,8 @@ def parse(data: bytes) -> PrivateKeyInfo:
 
 def take_from_library(private_key: Any) -> PrivateKeyInfo:
     """The parts of a cryptography private key object."""
-    encoding, form = serialization.Encoding.DER, serialization.PrivateFormat.PKCS8
+    encoding = serialization.Encoding.DER
+    form = serialization.PrivateFormat.PKCS8
     return parse(private_key.private_bytes(encoding, form, serialization.NoEncryption()))
 
 

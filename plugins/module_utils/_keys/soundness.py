@@ -69,7 +69,11 @@ def compare_halves(info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
 
 def _check_rsa(key: Any) -> None:
     numbers = key.private_numbers()
-    n, e, d, p, q = numbers.public_numbers.n, numbers.public_numbers.e, numbers.d, numbers.p, numbers.q
+    n = numbers.public_numbers.n
+    e = numbers.public_numbers.e
+    d = numbers.d
+    p = numbers.p
+    q = numbers.q
     fits = p * q == n and d * e % (p - 1) == d * e % (q - 1) == 1 and numbers.iqmp * q % p == 1
     if not fits or (numbers.dmp1, numbers.dmq1) != (d % (p - 1), d % (q - 1)):
         raise FormatError("the RSA key's parameters are inconsistent")

@@ -45,7 +45,9 @@ def prove(private: TokenObject) -> None:
         TokenError: the token does not work with this key, so nothing is shown.
     """
     objects.require_fitting(private)
-    key, key_id, public_key = card.make_usable(private), str(private.key_id), private.public_key or b""
+    key = card.make_usable(private)
+    key_id = str(private.key_id)
+    public_key = private.public_key or b""
     try:
         if any(private.attributes.get(name) for name in _SIGNING):
             proof = signing_proof.prove(key, key_id)

@@ -142,7 +142,8 @@ def run(relay: dict, known: Known, keys: release.AgentKeys, processes: int) -> F
     [base64]}}``, the first being the group ID, and all handovers naming the same new group; out: ``{"takeovers":
     [base64]}`` and what ``OutgoingShares.sign`` returns.
     """
-    group_id, envelopes = relay["predecessor_id"], [canonical.decode(text) for text in relay["handovers"]]
+    group_id = relay["predecessor_id"]
+    envelopes = [canonical.decode(text) for text in relay["handovers"]]
     handovers = [(envelope, Handover.read_unverified(envelope)) for envelope in envelopes]
     new = handovers[0][1].successor
     if not isinstance(new, NewGroup):

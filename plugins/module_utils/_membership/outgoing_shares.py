@@ -22,7 +22,8 @@ class OutgoingShares:
     """
 
     def __init__(self, left_id: str, successor: Successor | NewGroup) -> None:
-        self._left_id, self._successor = left_id, successor
+        self._left_id = left_id
+        self._successor = successor
         self._handed: dict[str, list[HandedShare]] = {}
         self._released: dict[str, list[HandedShare]] = {}
 

@@ -20,7 +20,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, pem
 
-_UTC_TIME, _GENERALIZED_TIME = 0x17, 0x18
+_UTC_TIME = 0x17
+_GENERALIZED_TIME = 0x18
 
 
 def list_of_key(records: Iterable[Record], key_id: str) -> tuple[bytes, ...]:

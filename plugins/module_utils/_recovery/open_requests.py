@@ -54,8 +54,10 @@ class OpenRequest:
 def save(state_dir: str, opened: OpenRequest) -> None:
     """Write the request's file, atomically and durably."""
     value = {
-        **{"format": _VERSION, "envelope": canonical.encode(opened.envelope)},
-        **{"one_time_key": canonical.encode(opened.one_time_key), "recovered": sorted(opened.recovered)},
+        "format": _VERSION,
+        "envelope": canonical.encode(opened.envelope),
+        "one_time_key": canonical.encode(opened.one_time_key),
+        "recovered": sorted(opened.recovered),
     }
     if opened.post_quantum_key:
         value.update(format=_SECOND_VERSION, post_quantum_key=canonical.encode(opened.post_quantum_key))
@@ -121,7 +123,8 @@ def load_all(state_dir: str) -> tuple[list[OpenRequest], list[str]]:
     """All open requests of this host that can be read, and one sentence for each file that cannot."""
     folder = _find_folder(state_dir)
     names = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
-    opened, problems = [], []
+    opened = []
+    problems = []
     for name in names:
         if name.endswith(".json"):
             try:

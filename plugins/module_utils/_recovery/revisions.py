@@ -112,9 +112,16 @@ def check_share(share: Share, record: Record, group: RecordedGroup, agent: Recor
     create objects: neither is trusted alone. What they must agree on is what the owner's host put into both.
     """
     expected = {
-        **{"key_id": record.key_id, "key_owner": record.key_owner, "usage": record.usage, "group": group.name},
-        **{"threshold": group.threshold, "agents": len(group.agents), "agent_id": agent.agent_id},
-        **{"sealed_key": record.sealed_key, "kek_id": group.kek_id, "share_digests": group.share_digests},
+        "key_id": record.key_id,
+        "key_owner": record.key_owner,
+        "usage": record.usage,
+        "group": group.name,
+        "threshold": group.threshold,
+        "agents": len(group.agents),
+        "agent_id": agent.agent_id,
+        "sealed_key": record.sealed_key,
+        "kek_id": group.kek_id,
+        "share_digests": group.share_digests,
         "wrapping": record.wrapping,
     }
     differing = sorted(name for name, value in expected.items() if getattr(share, name) != value)

@@ -40,9 +40,12 @@ def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Ite
                 f"{old}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
         yield {
-            **{"key": old, "key_id": facts.key_id, "replaced": noted.get(facts.key_id)},
+            "key": old,
+            "key_id": facts.key_id,
+            "replaced": noted.get(facts.key_id),
             "signs": inspect_removal(facts, old, item, state_dir).reason is None,
-            **{"archived": read_sealed_key(facts, state_dir), "modified": names.read_modified(old)},
+            "archived": read_sealed_key(facts, state_dir),
+            "modified": names.read_modified(old),
         }
 
 

@@ -95,10 +95,8 @@ def describe_current(item: dict, key_id: str | None, state_dir: str) -> dict[str
     found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
     if found is None or not found.certificates or found.certificates[0].key_id != key_id:
         return dict.fromkeys(("not_before", "not_after", "issuer_id", "leaf"))
-    shown, note = (
-        describe.describe_certificate(found.certificates[0]),
-        installed_certificates.read_note(state_dir, found),
-    )
+    shown = describe.describe_certificate(found.certificates[0])
+    note = installed_certificates.read_note(state_dir, found)
     leaf = found.certificates[0].der.hex() if item["acme"] else None
     validity = {name: shown[name] for name in ("not_before", "not_after")}
     return {**validity, "issuer_id": note and note.issuer_id, "leaf": leaf}
@@ -106,8 +104,10 @@ def describe_current(item: dict, key_id: str | None, state_dir: str) -> dict[str
 
 def bundle_next(item: dict, old_key_id: str) -> None:
     """Rewrite the successor as a file like the one in use, with its certificate; keep the old certificate as PEM."""
-    path, passphrase = names.next_of(names.aside(item, "key")), item["passphrase"]
-    old, new = certificate_files.read(item["key"], passphrase), certificate_files.read(locate_next(item))
+    path = names.next_of(names.aside(item, "key"))
+    passphrase = item["passphrase"]
+    old = certificate_files.read(item["key"], passphrase)
+    new = certificate_files.read(locate_next(item))
     key = safe_files.read_existing(path)
     if old is None or new is None or key is None:
         raise FileError(f"{item['key']}: another process has removed a file of its rotation; run again")

@@ -190,7 +190,8 @@ def keep(path: str, name: str) -> None:
     Raises:
         FileError: another file has the name.
     """
-    first, second = os.path.basename(path), os.path.basename(name)
+    first = os.path.basename(path)
+    second = os.path.basename(name)
     with _open_both(path, name) as (source, target):
         try:
             os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
@@ -236,7 +237,8 @@ def protect_next(path: str, next_path: str) -> None:
     """
     if os.path.islink(path) or os.path.islink(next_path):
         return
-    old, coming = safe_files.read_existing(path), safe_files.read_existing(next_path)
+    old = safe_files.read_existing(path)
+    coming = safe_files.read_existing(next_path)
     if old is not None and coming is not None and is_ours(coming):
         safe_files.set_attributes(coming, **safe_files.choose_next_protection(old, None, None, None), like=path)
 

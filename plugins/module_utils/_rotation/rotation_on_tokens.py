@@ -144,7 +144,8 @@ def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
             f"{len(mine)} keys on the token have the label {label!r}; give the one that is not in use another label. "
             "Destroy it only if it is archived or only signs: it may be the only copy"
         )
-    now, coming = next(iter(mine), None), next(iter(token.private(names.next_of(label))), None)
+    now = next(iter(mine), None)
+    coming = next(iter(token.private(names.next_of(label))), None)
     if coming is not None and now is not None and coming.key_id == now.key_id:
         coming = None  # the rest of a switch
     olds = tuple(
@@ -210,9 +211,13 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     noted = rotation_notes.read(state_dir, key.text)
     bound = now.bound_usage if now and now.bound_usage in NONSIGNING else None
     return {
-        **{"key": key.text, "next": uri.rename(key.text, names.next_of(key.label)), "state": key.state},
-        **{"problem": key.problem, "archived": predecessors.read_sealed_key(now, state_dir)},
-        **{"key_id": now.key_id if now else None, "algorithm": now.algorithm if now else None},
+        "key": key.text,
+        "next": uri.rename(key.text, names.next_of(key.label)),
+        "state": key.state,
+        "problem": key.problem,
+        "archived": predecessors.read_sealed_key(now, state_dir),
+        "key_id": now.key_id if now else None,
+        "algorithm": now.algorithm if now else None,
         "usage": bound or key.item["usage"],
         "modified": max(noted.values(), default=_UNKNOWN) if now else None,
         **rotation_certificates.describe_current(key.item, now.key_id if now else None, state_dir),
@@ -318,7 +323,10 @@ def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun
     old = names.old_of(key.label, begun.old_key_id) if begun else ""
     kept = begun is not None and key.token is not None and _find_pair(key.token, begun.old_key_id, old) is not None
     return {
-        **{"key": key.text, "state": state, "changed": changed, "problem": key.problem},
+        "key": key.text,
+        "state": state,
+        "changed": changed,
+        "problem": key.problem,
         "certificate": key.item["certificate"],
         "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
         "old_key_id": begun.old_key_id if begun else None,

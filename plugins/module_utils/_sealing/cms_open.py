@@ -163,7 +163,8 @@ def _open_agreement(info: bytes, private_key: Any, to: cms_parts.Recipient) -> b
             der.read(info).expect(0xA1), der.INTEGER, 0xA0, der.SEQUENCE, der.SEQUENCE
         )
         _algorithm, bits = cms_parts.read_fields(explicit.children()[0], der.SEQUENCE, der.BIT_STRING)
-        point, wrapped = bits.bits(), keys.children()[0].children()[-1].body
+        point = bits.bits()
+        wrapped = keys.children()[0].children()[-1].body
     except (FormatError, IndexError) as error:
         raise explain_other_form() from error
     accepted = [cms_parts.encode_agreement_recipient(to, point, wrapped, a) for a in cms_parts.ORIGINATOR_ALGORITHMS]

@@ -96,5 +96,6 @@ def encode_agreement(key: bytes, to: cms_parts.Recipient) -> bytes:
 def _encode_message(content: bytes, key: bytes, recipients: list[bytes], content_type: bytes = cms_parts.DATA) -> bytes:
     nonce = os.urandom(cms_parts.NONCE_SIZE)
     sealed = AESGCM(key).encrypt(nonce, content, None)
-    ciphertext, tag = sealed[: -cms_parts.TAG_SIZE], sealed[-cms_parts.TAG_SIZE :]
+    ciphertext = sealed[: -cms_parts.TAG_SIZE]
+    tag = sealed[-cms_parts.TAG_SIZE :]
     return cms_parts.encode_message(recipients, nonce, ciphertext, tag, content_type)

@@ -132,7 +132,8 @@ def read_agent(where: str, option: dict, now: datetime.datetime | None) -> Recov
     """
     where = f"{where}, agent {option['name'][:200]!r}"
     names.check_name(option["name"], f"{where}: its name")
-    encryption_option, signing_option = f"{where}: encryption_certificate", f"{where}: signing_certificate"
+    encryption_option = f"{where}: encryption_certificate"
+    signing_option = f"{where}: signing_certificate"
     encryption = read_certificate(option["encryption_certificate"], encryption_option, now)
     signing = read_certificate(option["signing_certificate"], signing_option, now)
     check_encrypts(encryption, encryption_option)
@@ -149,7 +150,8 @@ def read_agent(where: str, option: dict, now: datetime.datetime | None) -> Recov
 
 def _read_wrapping(where: str, option: dict, now: datetime.datetime | None) -> bytes:
     """The DER wrapping certificate, or nothing."""
-    pem, where = option.get("wrapping_certificate"), f"{where}: wrapping_certificate"
+    pem = option.get("wrapping_certificate")
+    where = f"{where}: wrapping_certificate"
     if not pem:
         return b""
     certificate = read_certificate(pem, where, now)

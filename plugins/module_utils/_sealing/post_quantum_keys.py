@@ -121,7 +121,8 @@ def load(private_key_info: bytes) -> Any:
 
 def dump(private_key: Any) -> bytes:
     """DER PrivateKeyInfo of a private key object, with its seed."""
-    encoding, form = serialization.Encoding.DER, serialization.PrivateFormat.PKCS8
+    encoding = serialization.Encoding.DER
+    form = serialization.PrivateFormat.PKCS8
     encoded: bytes = private_key.private_bytes(encoding, form, serialization.NoEncryption())
     return encoded
 

@@ -64,7 +64,8 @@ def read_recipient(data: bytes) -> KemRecipient:
         FormatError: it is neither, or its key is another one.
     """
     if [child.tag for child in der.read_sequence(data)] == [der.SEQUENCE, der.BIT_STRING]:
-        public_key, identifier = data, der.write(0x80, bytes.fromhex(canonical.hash_bytes(data)))
+        public_key = data
+        identifier = der.write(0x80, bytes.fromhex(canonical.hash_bytes(data)))
     else:
         issuer, serial, public_key = cms_parts.read_certificate_parts(data)
         identifier = der.write(der.SEQUENCE, issuer, serial)
@@ -101,12 +102,14 @@ def add_layer(message: bytes, to: KemRecipient) -> bytes:
         FormatError: the public key is no sound one.
     """
     secret, ciphertext = post_quantum_keys.load_public_key(to.public_key).encapsulate()
-    key, nonce = os.urandom(cms_parts.KEY_SIZE), os.urandom(cms_parts.NONCE_SIZE)
+    key = os.urandom(cms_parts.KEY_SIZE)
+    nonce = os.urandom(cms_parts.NONCE_SIZE)
     derivation, hash_name = to.kem.derivations[0]
     wrapped = aes_key_wrap(derive_wrapping_key(hash_name, secret), key)
     info = encode_recipient(to.kem, derivation, to.identifier, ciphertext, wrapped)
     sealed = AESGCM(key).encrypt(nonce, message, None)
-    content, tag = sealed[: -cms_parts.TAG_SIZE], sealed[-cms_parts.TAG_SIZE :]
+    content = sealed[: -cms_parts.TAG_SIZE]
+    tag = sealed[-cms_parts.TAG_SIZE :]
     return cms_parts.encode_message([info], nonce, content, tag)
 
 

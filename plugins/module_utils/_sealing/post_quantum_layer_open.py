@@ -66,7 +66,9 @@ def _read_recipient_info(info: bytes) -> tuple[str, bytes, bytes]:
     try:
         _kind, value = cms_parts.read_fields(der.read(info).expect(0xA4), der.OID, der.SEQUENCE)
         fields = value.children()
-        identifier, ciphertext, wrapped = fields[1].whole, fields[3].body, fields[7].body
+        identifier = fields[1].whole
+        ciphertext = fields[3].body
+        wrapped = fields[7].body
     except (FormatError, IndexError) as error:
         raise cms_open.explain_other_form() from error
     for kem in (kem for kem in post_quantum_keys.KEMS if kem.ciphertext_size == len(ciphertext)):

@@ -130,7 +130,10 @@ def _seal_group(group: RecoveryGroup, kek_id: str, kek: bytes, about: dict, wrap
     values = shares_split.split(kek, group.threshold, len(group.agents))
     common = {
         **about,
-        **{"group": group.name, "threshold": group.threshold, "agents": len(group.agents), "kek_id": kek_id},
+        "group": group.name,
+        "threshold": group.threshold,
+        "agents": len(group.agents),
+        "kek_id": kek_id,
         "share_digests": tuple(share_text.hash_values(lines) for lines in values),
     }
     shares = tuple(

@@ -123,7 +123,8 @@ def _split(targets: Iterable[Target]) -> Iterator[list[Target]]:
         digests += len(target.sealed_keys)
         if len(page) == _KEYS or (page and digests > _DIGESTS):
             yield page
-            page, digests = [], len(target.sealed_keys)
+            page = []
+            digests = len(target.sealed_keys)
         page.append(target)
     if page:
         yield page

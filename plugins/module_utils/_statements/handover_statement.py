@@ -129,7 +129,8 @@ def _split(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
     for share in shares:
         if part and size + len(share.message) > _LARGEST:
             yield part
-            part, size = [], 0
+            part = []
+            size = 0
         part.append(share)
         size += len(share.message) + 400
     if part:

@@ -44,7 +44,9 @@ STEPS = {
     "take_over": "take over shares",
     "take_new_shares": "take new shares",
 }
-DONE, DECLINED, FAILED = "done", "declined", "failed"
+DONE = "done"
+DECLINED = "declined"
+FAILED = "failed"
 
 
 @dataclass(frozen=True)

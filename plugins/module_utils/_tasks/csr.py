@@ -244,7 +244,9 @@ def _sign(plan: _Planned) -> bytes:
         return bytes(plan.statement.write(plan.content, plan.key.facts.public_key))
     if not isinstance(plan.key, PrivateKey):
         return bytes(plan.key.request(plan.content))
-    content, facts, key = plan.content, plan.key.facts, key_file.check_fully(plan.key)
+    content = plan.content
+    facts = plan.key.facts
+    key = key_file.check_fully(plan.key)
     if not content.challenge_password:
         return request_profiles.write(content, key)
     # cryptography has no public way to choose the string type of an attribute. Not at the top: few CSRs have one.
@@ -261,7 +263,10 @@ def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> dict:
     request = None if plan.content and plan.content.challenge_password else written or kept
     facts = plan.content.facts() if plan.content else {}
     return {
-        **{"key": plan.item["key"], "path": plan.path, "usage": plan.usage or plan.item["usage"], "changed": changed},
+        "key": plan.item["key"],
+        "path": plan.path,
+        "usage": plan.usage or plan.item["usage"],
+        "changed": changed,
         "algorithm": plan.key.facts.algorithm if plan.key else None,
         **{name: facts.get(name) for name in ("key_id", "subject", "subject_alt_name", "key_usage")},
         **{name: facts.get(name) for name in ("extended_key_usage", "certificate_authority", "extensions")},
@@ -279,7 +284,8 @@ def _compare(plan: _Planned) -> dict:
             "owner": plan.existing.owner,
             "group": plan.existing.group,
         }
-    owner, group = plan.item["owner"], plan.item["group"]
+    owner = plan.item["owner"]
+    group = plan.item["group"]
     mode = plan.protection["mode"] if plan.rewrites or plan.existing is None else plan.mode or plan.existing.mode
     after = {
         **after,

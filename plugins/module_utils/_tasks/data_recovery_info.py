@@ -41,10 +41,15 @@ def _look(item: dict, state_dir: str) -> dict:
     except KeyopsError as error:
         return {**row, "sealed": True, "problems": [str(error)]}
     return {
-        **{**row, "sealed": True, "sound": not verified.problems, "problems": list(verified.problems)},
+        **row,
+        "sealed": True,
+        "sound": not verified.problems,
+        "problems": list(verified.problems),
         **{name: verified.summary[name] for name in _REPORTED},
-        **{"outputs": verified.summary["outputs"]["files"], "inputs": verified.summary["inputs"]["files"]},
-        **{"signed_by": key_id_of_certificate(verified.signer), "summary": verified.digest},
+        "outputs": verified.summary["outputs"]["files"],
+        "inputs": verified.summary["inputs"]["files"],
+        "signed_by": key_id_of_certificate(verified.signer),
+        "summary": verified.digest,
         "request_open": bool(verified.summary["request_id"])
         and open_requests.is_open(state_dir, verified.summary["request_id"]),
     }

@@ -45,7 +45,8 @@ def run(task: HostTask) -> FlowResult:
         return _check_layers(task)
     if task.step == "decrypt":
         return _decrypt_new_shares(task)
-    params, relay = task.params, task.relay
+    params = task.params
+    relay = task.relay
     decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
     decision_statement.require_open(decision)
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):

@@ -37,8 +37,10 @@ def run(task: HostTask) -> FlowResult:
     Relay in: ``{"freezes": [base64], "records": [base64], "lifts": {agent ID: [base64]}, "head": {"number",
     "digest"}}``; out: ``{"lifts": {agent ID: base64}}``, the newest revision's agent ID first.
     """
-    params, relay = task.params, task.relay
-    key_id, freeze_id = params["key_id"], params["freeze_id"]
+    params = task.params
+    relay = task.relay
+    key_id = params["key_id"]
+    freeze_id = params["freeze_id"]
     check_reason(params["reason"])
     contents = [canonical.decode(text) for text in relay["freezes"]]
     _require_expected_freezes(key_id, freeze_id, contents)  # 1
@@ -52,7 +54,10 @@ def run(task: HostTask) -> FlowResult:
         missing = [agent for agent in mine.values() if not has_voted(agent, poll)]
         signed = {agent.agent_id: _sign(params, agent.agent_id, relay["head"], signing_key) for agent in missing}  # 3
     row = {
-        **{"key_id": key_id, "freeze_id": freeze_id, "agent": params["agent"], "changed": bool(signed)},
+        "key_id": key_id,
+        "freeze_id": freeze_id,
+        "agent": params["agent"],
+        "changed": bool(signed),
         "freezes": [_freeze_row(freeze.parse(key_id, number, content)) for number, content in enumerate(contents, 1)],
         **_describe_key(records),
     }
@@ -107,7 +112,9 @@ def _sign(params: dict, agent_id: str, head: dict, signing_key: object) -> bytes
 def _freeze_row(entry: freeze.Freeze) -> dict:
     """Whoever freezes writes these texts, so they are made fit to be shown."""
     return {
-        **{"number": entry.number, "reason": names.show(entry.reason), "created": entry.created},
+        "number": entry.number,
+        "reason": names.show(entry.reason),
+        "created": entry.created,
         "evidence": [names.show(text) for text in entry.evidence],
     }
 

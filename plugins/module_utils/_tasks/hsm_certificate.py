@@ -167,13 +167,19 @@ def _remove(certificates: list[TokenObject]) -> None:
 
 
 def _make_row(pair: _Pair, changed: bool, state_dir: str) -> dict:
-    token, key = pair.token, pair.key
+    token = pair.token
+    key = pair.key
     key_id = identity.key_id_of_public_key(pair.certificate.public_key())
     return {
-        **{"key": pair.item["key"], "certificate": pair.item["certificate"], "changed": changed},
-        **{"token": token.facts.label if token else None, "serial": token.facts.serial if token else None},
-        **{"object": key.label if key else None, "id": key.object_id if key else None},
-        **{"key_id": key_id, "archived": _receipts.read_receipt(state_dir, key_id) is not None},
+        "key": pair.item["key"],
+        "certificate": pair.item["certificate"],
+        "changed": changed,
+        "token": token.facts.label if token else None,
+        "serial": token.facts.serial if token else None,
+        "object": key.label if key else None,
+        "id": key.object_id if key else None,
+        "key_id": key_id,
+        "archived": _receipts.read_receipt(state_dir, key_id) is not None,
         "signs": token_facts.may_sign(key.attributes) if key else None,
         "subject": pair.certificate.subject.rfc4514_string(),
         "serial_number": f"{pair.certificate.serial_number:x}",

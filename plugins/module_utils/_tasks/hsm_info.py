@@ -108,11 +108,10 @@ def _list_mechanisms(token: Any) -> list[str]:
 
 def _describe_object(token_object: TokenObject) -> dict:
     return {
-        **{
-            "kind": token_object.kind,
-            "label": token_object.label,
-            "id": token_object.object_id,
-            "key_type": token_object.key_type,
-        },
-        **{"key_id": token_object.key_id, "attributes": dict(token_object.attributes)},
+        "kind": token_object.kind,
+        "label": token_object.label,
+        "id": token_object.object_id,
+        "key_type": token_object.key_type,
+        "key_id": token_object.key_id,
+        "attributes": dict(token_object.attributes),
     }

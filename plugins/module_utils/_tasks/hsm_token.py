@@ -36,7 +36,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import li
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 
 _PINS = ("pin", "so_pin", "old_pin", "old_so_pin")
-_CHANGE_OFFICERS, _CHANGE_USERS = "SO_PIN_TO_BE_CHANGED", "USER_PIN_TO_BE_CHANGED"
+_CHANGE_OFFICERS = "SO_PIN_TO_BE_CHANGED"
+_CHANGE_USERS = "USER_PIN_TO_BE_CHANGED"
 
 
 @dataclass(frozen=True)
@@ -204,7 +205,9 @@ def _find_new_again(decision: _Decision) -> _Decision:
 
 
 def _carry_out(decision: _Decision) -> tuple[dict, dict | None]:
-    action, wish, token = decision.action, decision.wish, decision.token
+    action = decision.action
+    wish = decision.wish
+    token = decision.token
     if action == "initialize":
         answer = calls.init_token(wish.library, decision.facts.slot_id, _choose_first_officer_pin(decision), wish.label)
         if answer:
@@ -221,7 +224,8 @@ def _carry_out(decision: _Decision) -> tuple[dict, dict | None]:
 
 def _choose_first_officer_pin(decision: _Decision) -> str:
     """What the token takes now: a new one may come with a PIN of its own (openCryptoki's), which is changed next."""
-    pins, facts = decision.wish.pins, decision.facts
+    pins = decision.wish.pins
+    facts = decision.facts
     has_factory_pin = not facts.initialized and _CHANGE_OFFICERS in facts.flags
     return str(pins["old_so_pin"] if has_factory_pin and pins["old_so_pin"] is not None else pins["so_pin"])
 
@@ -258,7 +262,8 @@ def _set_user_pin(wish: _Wish, token: Any) -> None:
 def _change_pins(wish: _Wish, token: Any) -> str:
     changed = False
     for name, who in (("pin", session.USER), ("so_pin", session.SECURITY_OFFICER)):
-        new, old = wish.pins[name], wish.pins[f"old_{name}"]
+        new = wish.pins[name]
+        old = wish.pins[f"old_{name}"]
         if new is None or (old is None and who == session.SECURITY_OFFICER):
             continue  # the security officer logs in for a change only
         first = None
@@ -292,6 +297,8 @@ def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[dict
     title = f"the token {wish.label}"
     before = {"initialized": decision.facts.initialized, "label": decision.facts.label}
     return row, {
-        **{"before_header": title, "after_header": title, "before": before},
+        "before_header": title,
+        "after_header": title,
+        "before": before,
         "after": {"initialized": True, "label": wish.label, "action": _DONE[action]},
     }

@@ -114,7 +114,9 @@ def make_row(key: Examined) -> dict:
     facts = key.evidence.facts if key.evidence else None
     refusal = {"class": type(key.refusal).__name__, "message": str(key.refusal)} if key.refusal else None
     return {
-        **{"key": key.item["key"], "usage": key.usage or key.item["usage"], "refusal": refusal},
+        "key": key.item["key"],
+        "usage": key.usage or key.item["usage"],
+        "refusal": refusal,
         "key_id": facts.key_id if facts else None,
         "algorithm": facts.algorithm if facts else None,
         "container": facts.container if facts else None,

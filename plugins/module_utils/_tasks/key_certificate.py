@@ -88,7 +88,8 @@ def _check_paths(items: Sequence[dict]) -> None:
 
 
 def _look_at(item: dict, state_dir: str) -> dict:
-    request, found = _read(item["path"], certificate_parts.REQUEST), _read_certificate(item)
+    request = _read(item["path"], certificate_parts.REQUEST)
+    found = _read_certificate(item)
     row: dict = {name: file.text if file else "" for name, file in (("request", request), ("certificate", found))}
     row["issued"] = "" if item["issued"] else _read_handed_over(item["certificate"] + HANDED_OVER)
     has_both = bool(row["request"] and row["certificate"])
@@ -118,7 +119,8 @@ def _read_key_facts(item: dict) -> KeyFacts | None:
 
 def _read_certificate(item: dict) -> CertificateFile | None:
     if item["certificate"].endswith(".next") and not key_bundles.is_wanted(item):  # it may be as a CA sent it
-        reply, request = _read_reply(item["certificate"]), _read(item["path"], certificate_parts.REQUEST)
+        reply = _read_reply(item["certificate"])
+        request = _read(item["path"], certificate_parts.REQUEST)
         return reply.keep_path(request.parts[0].key_id) if reply and request and request.parts else reply
     if not key_bundles.is_wanted(item):
         return _read(item["certificate"], certificate_parts.CERTIFICATE)
@@ -166,9 +168,13 @@ def _check_kind(found: CertificateFile | None, path: str, kind: str) -> Certific
 
 
 def _write(wanted: Sequence[dict], items: Mapping[str, dict], state_dir: str) -> list[dict]:
-    files, seen, notes, rows = [], [], [], []
+    files = []
+    seen = []
+    notes = []
+    rows = []
     for new in wanted:
-        item, existing = items[new["path"]], safe_files.read_existing(new["path"])
+        item = items[new["path"]]
+        existing = safe_files.read_existing(new["path"])
         if (hashlib.sha256(existing.content).hexdigest() if existing else "") != new["digest"]:
             raise FileError(f"{new['path']}: another process changed it meanwhile; run again")
         certificates = certificate_reading.parse(new["content"].encode(), new["path"])
@@ -186,7 +192,8 @@ def _write(wanted: Sequence[dict], items: Mapping[str, dict], state_dir: str) ->
 def _make_file(
     item: dict, existing: safe_files.ExistingFile | None, certificates: Sequence[CertificateFacts]
 ) -> safe_files.NewFile:
-    path, ders = item["certificate"], [certificate.der for certificate in certificates]
+    path = item["certificate"]
+    ders = [certificate.der for certificate in certificates]
     if not key_bundles.is_wanted(item):
         is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
         content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)

@@ -81,7 +81,8 @@ def _gather_facts(task: HostTask, archive: Archive) -> FlowResult:
 
 def _seal(task: HostTask, archive: Archive) -> FlowResult:
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
-    state_dir, challenges = _receipts.choose_state_dir(task.params["state_dir"]), task.relay["challenges"]
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    challenges = task.relay["challenges"]
 
     def seal(groups: list[dict]) -> dict[str, dict]:
         keys = imported_keys.examine(archive, groups, state_dir)[0]
@@ -92,7 +93,8 @@ def _seal(task: HostTask, archive: Archive) -> FlowResult:
                 continue
             if error := key.examined.refusal or key.problem:  # the evidence may have changed since the first step
                 raise error
-            loaded, owned = key_file.check_fully(key.key), (key.owner, recovery_groups)
+            loaded = key_file.check_fully(key.key)
+            owned = (key.owner, recovery_groups)
             sealed[key_id] = key_sealing.seal_loaded(
                 key.key, loaded, str(key.examined.usage), owned, challenges[key_id]
             )

@@ -282,9 +282,13 @@ def _make_row(
     if opened is None:
         return {**row, "group": None, "agents": [], "agent_ids": [], "record": None, "usage": None, "problems": []}
     return {
-        **{**row, "group": opened.group, "agents": list(opened.agents), "record": opened.record.number},
+        **row,
+        "group": opened.group,
+        "agents": list(opened.agents),
+        "record": opened.record.number,
         "agent_ids": list(opened.agent_ids),
-        **{"usage": opened.record.usage, "problems": list(opened.problems)},
+        "usage": opened.record.usage,
+        "problems": list(opened.problems),
     }
 
 
@@ -292,7 +296,8 @@ def _diff(missing: list[_Wanted]) -> list[dict]:
     return [
         {
             **dict.fromkeys(("before_header", "after_header"), item.path or item.options["key"]),
-            **{"before": {"key_id": None}, "after": {"key_id": item.key_id}},
+            "before": {"key_id": None},
+            "after": {"key_id": item.key_id},
         }
         for item in missing
     ]

@@ -144,7 +144,8 @@ def _run_on_files(task: HostTask, items: list[dict], state_dir: str) -> FlowResu
 
 
 def _look(item: dict, state_dir: str) -> _Key:
-    path, passphrase = reference.parse_path(item["key"]).path, item["passphrase"]
+    path = reference.parse_path(item["key"]).path
+    passphrase = item["passphrase"]
     if os.path.islink(path):
         raise FileError(
             f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the file itself"
@@ -167,7 +168,10 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     receipt = _receipts.read_receipt(state_dir, key.next.key_id) if key.next else None
     return {
         "archived": predecessors.read_sealed_key(key.now, state_dir),
-        **{"key": key.item["key"], "next": key.next_path, "state": key.state, "problem": key.problem},
+        "key": key.item["key"],
+        "next": key.next_path,
+        "state": key.state,
+        "problem": key.problem,
         "key_id": key.now.key_id if key.now else None,
         "algorithm": key.now.algorithm if key.now else None,
         "usage": _find_usage(key.now, key.item) if key.now else key.item["usage"],
@@ -221,7 +225,8 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
 
 
 def _switch(key: _Key, state_dir: str, warnings: list[str]) -> dict:
-    begun, successor_of_successor = key.begun, key.switched and key.next is not None
+    begun = key.begun
+    successor_of_successor = key.switched and key.next is not None
     if not key.switched:
         if key.now is None or key.next is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
@@ -280,7 +285,10 @@ def _protect(key: _Key) -> None:
 
 def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:
     return {
-        **{"key": key.item["key"], "state": state, "changed": changed, "problem": key.problem},
+        "key": key.item["key"],
+        "state": state,
+        "changed": changed,
+        "problem": key.problem,
         "certificate": key.item["certificate"],
         "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
         "old_key_id": begun.old_key_id if begun else None,

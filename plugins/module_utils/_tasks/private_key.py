@@ -157,7 +157,8 @@ class _Places:
     """Where the keys are: in files and, only where an item names one, on tokens."""
 
     def __init__(self, wishes: Sequence[Wish], state_dir: str, only_looks: bool, stack: contextlib.ExitStack) -> None:
-        self._files, self._tokens = Files(state_dir, only_looks), None
+        self._files = Files(state_dir, only_looks)
+        self._tokens = None
         on_tokens = [wish for wish in wishes if wish.token is not None]
         if on_tokens:
             # Not at the top: keys in files need nothing of tokens.

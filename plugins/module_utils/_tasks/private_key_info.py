@@ -205,9 +205,12 @@ def _make_subject(key: _Looked) -> evidence_gathering.Subject:
 
 
 def _make_row(key: _Looked, known: Evidence | None = None, receipt: Receipt | None = None) -> dict:
-    facts, place = key.facts, key.place
+    facts = key.facts
+    place = key.place
     row = {
-        **{"key": reading.show(key.item["key"]), "found": key.by_search, "part": key.part},
+        "key": reading.show(key.item["key"]),
+        "found": key.by_search,
+        "part": key.part,
         "exists": key.by_search or (key.on_token.exists if key.on_token else os.path.lexists(key.path)),
         "key_id": facts.key_id if facts else None,
         "algorithm": facts.algorithm if facts else None,
@@ -292,7 +295,10 @@ def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> di
     purposes = key.extended_key_usage
     described = describe.describe_certificate(key) if key.kind == "certificate" else describe.request(key)
     return {
-        **{"source": key.source, "kind": key.kind, "named": named, "for_this_key": key.key_id == key_id},
+        "source": key.source,
+        "kind": key.kind,
+        "named": named,
+        "for_this_key": key.key_id == key_id,
         "key_usage": None if key.key_usage is None else list(key.key_usage),
         "extended_key_usage": None if purposes is None else [usages.name_extended_key_usage(oid) for oid in purposes],
         **{name: described.get(name) for name in ("subject", "not_before", "not_after")},

@@ -59,7 +59,9 @@ def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
     request = _verify_request(params, task.relay, keys)
     released, refused = _release_each(task.relay["keys"], keys, request)
     request, without_layer = _require_library(request)
-    signed, results, head = {}, [], task.relay["head"]
+    signed = {}
+    results = []
+    head = task.relay["head"]
     for key_id, (shares, sound, problems) in released.items():
         present = _has_approved(task.relay["keys"][key_id], params["request_id"], key_id, keys, shares)
         if not present:
@@ -72,8 +74,11 @@ def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
     for key_id, error in refused.items():
         results.append({**_make_row(key_id, keys, [], [error], False), **_describe_key([], request, key_id)})
     extra = {
-        **{"request_id": params["request_id"], "key_owner": request.key_owner, "reason": request.reason},
-        **{"host": request.host, "requester": requests.describe_requester(request.requester_certificate)},
+        "request_id": params["request_id"],
+        "key_owner": request.key_owner,
+        "reason": request.reason,
+        "host": request.host,
+        "requester": requests.describe_requester(request.requester_certificate),
         "unreleased": [str(error) for key_id, error in refused.items() if _is_own(task.relay["keys"], key_id, keys)],
     }
     results.sort(key=lambda row: str(row["key_id"]))
@@ -219,7 +224,10 @@ def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: 
 
 def _make_row(key_id: str, keys: release.AgentKeys, shares: list, problems: list, changed: bool) -> dict:
     return {
-        **{"key_id": key_id, "agent": keys.name, "agent_id": keys.agent_id, "changed": changed},
+        "key_id": key_id,
+        "agent": keys.name,
+        "agent_id": keys.agent_id,
+        "changed": changed,
         "groups": sorted({share.group for share in shares}),
         "problems": [str(error) for error in problems],
     }

@@ -168,7 +168,8 @@ def _make(
         members["token_key"], members["token_key_hash"] = token.make(members["nonce"], wanted.expires)
     members["post_quantum_key"] = canonical.decode(layer_key["public"]) if layer_key else b""
     request = RecoveryRequest(**members)
-    request_id, envelope = request.make_id(), request.sign(signing_key)
+    request_id = request.make_id()
+    envelope = request.sign(signing_key)
     pkcs8 = one_time_key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )

@@ -42,7 +42,8 @@ _DAYS, _RENEWED = 365, 60
 def run(task: HostTask) -> FlowResult:
     """See the module's docstring."""
     params = task.params
-    path, place = params["certificate"], reference.parse_path(params["key"]).path
+    path = params["certificate"]
+    place = reference.parse_path(params["key"]).path
     if task.check_mode and safe_files.read_existing(place, KEY_FILE_LIMIT) is None:
         return _make_result(path, True)  # the same check run would have made the key
     key = read_private_key(params["key"], params["passphrase"], "key")

@@ -52,7 +52,8 @@ def run(task: HostTask) -> FlowResult:
             certificate, "failed", "a CA cannot revoke itself; remove it from the trust stores"
         )
     extra: dict = {}
-    changed, cause = False, IssuerRefused.__name__
+    changed = False
+    cause = IssuerRefused.__name__
     if leaves or not certificates:
         try:
             changed, new, extra = _revoke(task, authority, leaves)
@@ -100,11 +101,13 @@ def _revoke(
     except FileError as error:
         raise FileError(f"{error}. Set records of the CA to a writable directory") from error
     with contextlib.nullcontext() if task.check_mode else records.locked():
-        crl, known = Crl(authority, records, params["crl_days"]), records.read_revocations()
+        crl = Crl(authority, records, params["crl_days"])
+        known = records.read_revocations()
         new = _list_new(records, known, leaves, params["reason"])  # 2
         revocations = {**known, **{revocation.serial: revocation for revocation in new}}
         crl.check_complete(revocations)
-        unlisted, due = crl.list_unlisted(revocations), crl.is_due(revocations)
+        unlisted = crl.list_unlisted(revocations)
+        due = crl.is_due(revocations)
         if due:  # 3
             with personal_keys.opened(params, ["key"]) as (key,):
                 authority.check_key(key)

@@ -41,7 +41,8 @@ def run(task: HostTask) -> FlowResult:
             )
         if task.step == "identify":
             return FlowResult(False, [], relay={"agent_id": keys.agent_id})
-        handed, results = [], []
+        handed = []
+        results = []
         for key_id, relayed in task.relay["keys"].items():
             messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
             for text in relayed["records"]:

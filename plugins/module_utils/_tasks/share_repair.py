@@ -102,7 +102,8 @@ def run(task: HostTask) -> FlowResult:
     if task.step == "identify":
         with keys_of_agent.opened(task.params) as keys:
             return FlowResult(False, [], relay={"agent_id": keys.agent_id})
-    relay, lost_id = task.relay, task.relay["lost_id"]
+    relay = task.relay
+    lost_id = task.relay["lost_id"]
     successor, layers = change_options.read(task.params)
     outgoing = OutgoingShares(lost_id, successor)
     results = []

@@ -51,7 +51,8 @@ def run(task: HostTask) -> FlowResult:
     [base64]}``, one for each handover of which something is taken. In the step ``identify``: ``{"agent_id"}``. In the
     step ``take_over_group`` more (new_share_takeover.py).
     """
-    params, relay = task.params, task.relay
+    params = task.params
+    relay = task.relay
     with keys_of_agent.opened(params) as keys:
         if task.step == "identify":
             return FlowResult(False, [], relay={"agent_id": keys.agent_id})
@@ -60,7 +61,8 @@ def run(task: HostTask) -> FlowResult:
             # A token is used by the one process that has logged in.
             on_token = any(params[name] and reference.is_token(params[name]) for name in _OPENING)
             return new_share_takeover.run(relay, known, keys, 1 if on_token else process_pool.count_processes())
-        signed, results = [], []
+        signed = []
+        results = []
         for text in relay["handovers"]:
             envelope = canonical.decode(text)
             taken, problems = _take(envelope, relay["predecessor_id"], known, keys)

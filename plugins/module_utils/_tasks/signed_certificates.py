@@ -90,7 +90,9 @@ def _make_builders(
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """By the number of its CSR, each certificate to sign, and each refusal."""
     compromised = {one.key_id: one for one in revocations if one.reason == KEY_COMPROMISE}
-    links, builders, errors = make_links(params), {}, {}
+    links = make_links(params)
+    builders = {}
+    errors = {}
     for number, pem in enumerate(params["requests"]):
         try:
             key_id, builder = authority.certificate(pem, params["days"], links)

@@ -56,7 +56,8 @@ def copies_objects(path: str) -> bool:
 
     The library must have been started before by this process.
     """
-    nothing, copied = ctypes.c_ulong(0), ctypes.c_ulong()
+    nothing = ctypes.c_ulong(0)
+    copied = ctypes.c_ulong()
     return _call(path, _COPY_OBJECT, nothing, nothing, None, nothing, ctypes.byref(copied)) != _NOT_SUPPORTED
 
 

@@ -219,8 +219,10 @@ class _RsaKey(_Key):
 
     def _decrypt_oaep(self, ciphertext: bytes, padding: Any) -> bytes:
         # Public names came with cryptography 42.
-        name, mask_name = padding._algorithm.name, padding._mgf._algorithm.name
-        mechanism, mask = Mechanism[name.upper().replace("SHA1", "SHA_1")], MGF[mask_name.upper()]
+        name = padding._algorithm.name
+        mask_name = padding._mgf._algorithm.name
+        mechanism = Mechanism[name.upper().replace("SHA1", "SHA_1")]
+        mask = MGF[mask_name.upper()]
         label = padding._label or b""
 
         def whole() -> Any:
@@ -306,7 +308,8 @@ def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: st
         ValueError: the padding is invalid; the message is the same for every cause.
     """
     size = hashlib.new(hash_name).digest_size
-    masked_seed, masked = block[1 : 1 + size], block[1 + size :]
+    masked_seed = block[1 : 1 + size]
+    masked = block[1 + size :]
     mask_name = mask_name or hash_name
     seed = _xor(masked_seed, _mask(masked, size, mask_name))
     data = _xor(masked, _mask(seed, len(masked), mask_name))

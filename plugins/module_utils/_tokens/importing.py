@@ -100,7 +100,8 @@ def remove(session: Any, key: TokenObject) -> None:
 
 def _make_private_template(session: Any, imported: Imported) -> Any:
     template = {
-        **{Attribute.CLASS: ObjectClass.PRIVATE_KEY, Attribute.LABEL: imported.new.label},
+        Attribute.CLASS: ObjectClass.PRIVATE_KEY,
+        Attribute.LABEL: imported.new.label,
         Attribute.ID: imported.new.object_id,
         **_make_numbers(imported),
         **templates.make_private_template(imported.new.usage, imported.new.extractable),
@@ -115,9 +116,13 @@ def _make_numbers(imported: Imported) -> dict[Any, Any]:
     if isinstance(key, rsa.RSAPrivateKey):
         public = numbers.public_numbers
         parts = {
-            **{Attribute.MODULUS: public.n, Attribute.PUBLIC_EXPONENT: public.e, Attribute.PRIVATE_EXPONENT: numbers.d},
-            **{Attribute.PRIME_1: numbers.p, Attribute.PRIME_2: numbers.q},
-            **{Attribute.EXPONENT_1: numbers.dmp1, Attribute.EXPONENT_2: numbers.dmq1},
+            Attribute.MODULUS: public.n,
+            Attribute.PUBLIC_EXPONENT: public.e,
+            Attribute.PRIVATE_EXPONENT: numbers.d,
+            Attribute.PRIME_1: numbers.p,
+            Attribute.PRIME_2: numbers.q,
+            Attribute.EXPONENT_1: numbers.dmp1,
+            Attribute.EXPONENT_2: numbers.dmq1,
             Attribute.COEFFICIENT: numbers.iqmp,
         }
         encoded = {name: part.to_bytes((part.bit_length() + 7) // 8, "big") for name, part in parts.items()}
@@ -136,9 +141,13 @@ def make_certificate_template(data: bytes, label: str, object_id: bytes) -> dict
     serial = certificate.serial_number
     number = serial.to_bytes(serial.bit_length() // 8 + 1, "big")
     return {
-        **{Attribute.CLASS: ObjectClass.CERTIFICATE, Attribute.CERTIFICATE_TYPE: CertificateType.X_509},
-        **{Attribute.TOKEN: True, Attribute.PRIVATE: False, Attribute.MODIFIABLE: False},
-        **{Attribute.LABEL: label, Attribute.ID: object_id},
+        Attribute.CLASS: ObjectClass.CERTIFICATE,
+        Attribute.CERTIFICATE_TYPE: CertificateType.X_509,
+        Attribute.TOKEN: True,
+        Attribute.PRIVATE: False,
+        Attribute.MODIFIABLE: False,
+        Attribute.LABEL: label,
+        Attribute.ID: object_id,
         Attribute.SUBJECT: certificate.subject.public_bytes(),
         Attribute.ISSUER: certificate.issuer.public_bytes(),
         Attribute.SERIAL_NUMBER: b"\x02" + bytes([len(number)]) + number,

@@ -145,7 +145,9 @@ class Draft:
             AlgorithmError: the token does not make such keys.
             TokenMisbehaved: it does not tell the public half.
         """
-        self.new, self.signs, self._session = new, signs, session
+        self.new = new
+        self.signs = signs
+        self._session = session
         #: What goes when the pair is discarded, the last first.
         self._made = list(self._make_pair(self._CHANGED))
         self.private = self._made[1]

@@ -41,7 +41,9 @@ with suppress(ImportError):
     from pkcs11.mechanisms import KDF, Mechanism
     from pkcs11.util.ec import encode_named_curve_parameters
 
-HOLDS, FAILS, UNKNOWN = "holds", "fails", "unknown"
+HOLDS = "holds"
+FAILS = "fails"
+UNKNOWN = "unknown"
 _DECRYPTING = 0x00000100 | 0x00000200  # CKF_ENCRYPT, CKF_DECRYPT
 
 

@@ -27,7 +27,8 @@ try:
 except ImportError:
     pkcs11 = None
 
-USER, SECURITY_OFFICER = "user", "security officer"
+USER = "user"
+SECURITY_OFFICER = "security officer"
 _FLAGS = {USER: "USER_PIN", SECURITY_OFFICER: "SO_PIN"}
 
 

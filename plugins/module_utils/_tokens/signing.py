@@ -51,7 +51,8 @@ def sign(
     Raises:
         TokenError: the token does not sign with this key.
     """
-    key, login = remove_guards(handle), login or {}
+    key = remove_guards(handle)
+    login = login or {}
     try:
         if hash_name is None:
             return bytes(key.sign(message, mechanism=Mechanism.EDDSA, **login))

@@ -205,8 +205,13 @@ def unwrap_session_key(one_time: Any, ciphertext: bytes, oaep_hash: str) -> Any:
         OpenError: it does not unwrap.
     """
     template = {
-        **{Attribute.TOKEN: False, Attribute.SENSITIVE: True, Attribute.EXTRACTABLE: False},
-        **{Attribute.ENCRYPT: False, Attribute.DECRYPT: False, Attribute.SIGN: False, Attribute.VERIFY: False},
+        Attribute.TOKEN: False,
+        Attribute.SENSITIVE: True,
+        Attribute.EXTRACTABLE: False,
+        Attribute.ENCRYPT: False,
+        Attribute.DECRYPT: False,
+        Attribute.SIGN: False,
+        Attribute.VERIFY: False,
         Attribute.WRAP: False,
     }
     try:
@@ -299,7 +304,9 @@ def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> A
 
 def _make_public(session: Any, new: NewKey) -> Any:
     template = {
-        **{Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.LABEL: new.label, Attribute.ID: new.object_id},
+        Attribute.CLASS: ObjectClass.PUBLIC_KEY,
+        Attribute.LABEL: new.label,
+        Attribute.ID: new.object_id,
         **_make_numbers(new),
         **templates.make_public_template(new.usage),
     }

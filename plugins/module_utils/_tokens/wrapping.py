@@ -132,7 +132,8 @@ class Wrapper:
             raise self._cannot(f"cannot compute an AES-CMAC ({name_of(error)})") from error
 
     def _list_ways(self) -> list[tuple[str, Any]]:
-        session_key, sample = self._make_session_key(), self._make_session_key()
+        session_key = self._make_session_key()
+        sample = self._make_session_key()
         ways = []
         for wrapping, name, size in _WAYS:
             mechanism = getattr(Mechanism, name, None)
@@ -146,8 +147,13 @@ class Wrapper:
 
     def _make_session_key(self) -> Any:
         template = {
-            **{Attribute.TOKEN: False, Attribute.SENSITIVE: True, Attribute.EXTRACTABLE: True},
-            **{Attribute.ENCRYPT: False, Attribute.DECRYPT: False, Attribute.VERIFY: False, Attribute.UNWRAP: False},
+            Attribute.TOKEN: False,
+            Attribute.SENSITIVE: True,
+            Attribute.EXTRACTABLE: True,
+            Attribute.ENCRYPT: False,
+            Attribute.DECRYPT: False,
+            Attribute.VERIFY: False,
+            Attribute.UNWRAP: False,
         }
         try:
             return self._session.generate_key(
@@ -160,8 +166,12 @@ class Wrapper:
         if public_key not in self._recipients:
             numbers: Any = load_der_public_key(public_key).public_numbers()  # type: ignore[union-attr]
             template = {
-                **{Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.KEY_TYPE: KeyType.RSA, Attribute.TOKEN: False},
-                **{Attribute.WRAP: True, Attribute.ENCRYPT: False, Attribute.VERIFY: False},
+                Attribute.CLASS: ObjectClass.PUBLIC_KEY,
+                Attribute.KEY_TYPE: KeyType.RSA,
+                Attribute.TOKEN: False,
+                Attribute.WRAP: True,
+                Attribute.ENCRYPT: False,
+                Attribute.VERIFY: False,
                 Attribute.MODULUS: _bytes_of(numbers.n),
                 Attribute.PUBLIC_EXPONENT: _bytes_of(numbers.e),
             }

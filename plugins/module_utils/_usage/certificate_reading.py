@@ -24,7 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import cert
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import KEY_USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-_KEY_USAGE, _EXTENDED_KEY_USAGE, _BASIC_CONSTRAINTS = "2.5.29.15", "2.5.29.37", "2.5.29.19"
+_KEY_USAGE = "2.5.29.15"
+_EXTENDED_KEY_USAGE = "2.5.29.37"
+_BASIC_CONSTRAINTS = "2.5.29.19"
 #: szOID_APPLICATION_CERT_POLICIES: where it stands, Windows obeys it and not the extended key usage.
 _APPLICATION_POLICIES = "1.3.6.1.4.1.311.21.10"
 #: Bytes of a key usage; the standard has nine bits.

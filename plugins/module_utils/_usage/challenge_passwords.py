@@ -15,7 +15,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 _OID = der.oid("1.2.840.113549.1.9.7")
-_ATTRIBUTES, _UTF8_STRING, _PRINTABLE_STRING = 0xA0, 0x0C, 0x13
+_ATTRIBUTES = 0xA0
+_UTF8_STRING = 0x0C
+_PRINTABLE_STRING = 0x13
 _PRINTABLE = re.compile(rb"[A-Za-z0-9 '()+,./:=?-]+")
 
 

@@ -25,7 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 
 #: Java's own, which its trust stores have, and an empty one.
 _KNOWN_PASSPHRASES = ("changeit", "")
-_CERTIFICATE_BAG, _X509 = der.oid("1.2.840.113549.1.12.10.1.3"), der.oid("1.2.840.113549.1.9.22.1")
+_CERTIFICATE_BAG = der.oid("1.2.840.113549.1.12.10.1.3")
+_X509 = der.oid("1.2.840.113549.1.9.22.1")
 _LOCAL_KEY_ID = "1.2.840.113549.1.9.21"
 #: Padding fills up one block of a cipher. No certificate is as small.
 _LARGEST_BLOCK = 16

@@ -24,7 +24,8 @@ from typing import Union
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 
-_LONG, _ANY = rb"\x30(?:\x81.|\x82..|\x83...)", rb"\x30(?:[\x00-\x7f]|\x81.|\x82..|\x83...)"
+_LONG = rb"\x30(?:\x81.|\x82..|\x83...)"
+_ANY = rb"\x30(?:[\x00-\x7f]|\x81.|\x82..|\x83...)"
 #: SEQUENCE in SEQUENCE, then what a certificate, a request, or a certificate of version 1 begins with. The last is also
 #: how a revocation list begins, whose version is 1.
 _FIRST_FIELDS = rb"(?:\xa0\x03\x02\x01.\x02|\x02\x01\x00\x30|\x02[\x01-\x15].{1,21}?\x30.\x06)"

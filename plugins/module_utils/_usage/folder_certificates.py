@@ -119,7 +119,8 @@ class _Gathering:
     """What a search has come to so far."""
 
     def __init__(self, own: Iterable[str], opened: frozenset[str]) -> None:
-        self.own, self._known = frozenset(own), opened
+        self.own = frozenset(own)
+        self._known = opened
         self._certificates: list[CertificateFacts] = []
         self._problems: list[str] = []
         self._obstacles: list[Obstacle] = []
@@ -139,7 +140,8 @@ class _Gathering:
         """Search the content of one file."""
         if file.is_cut and not embedded.may_hold(file.content):
             return  # a large file that is plainly something else
-        source, problems = show(file.path), []
+        source = show(file.path)
+        problems = []
         if file.is_cut:
             problems.append(f"{source}: not looked at completely, it is over 1 MiB")
         pieces = list(self._open(file))

@@ -128,7 +128,10 @@ class Walk:
             excludes: ``excludes(folder, name)``: whether an entry is passed over.
             mounts: devices that are the kernel's own and never entered, and the device at each mount point.
         """
-        self._bounds, self._wants, self._every_name, self._excludes = bounds, wants, every_name, excludes
+        self._bounds = bounds
+        self._wants = wants
+        self._every_name = every_name
+        self._excludes = excludes
         self._kernels_own, self._mounted = mounts
         self._seen_folders: dict[_Identity, bool] = {}
         self._seen_files: set[_Identity] = set()
@@ -209,10 +212,14 @@ class Walk:
     def _walk_entries(
         self, path: str, folder: int, device: int, waiting: list | None, is_known: bool
     ) -> Iterator[Step]:
-        plain, files, links, elsewhere = True, 0, 0, 0
+        plain = True
+        files = 0
+        links = 0
+        elsewhere = 0
         with os.scandir(folder) as entries:
             for entry in entries:
-                name, flags = entry.name, _FILE
+                name = entry.name
+                flags = _FILE
                 if self._excludes is not None and self._excludes(path, name):
                     plain = False
                     continue
@@ -245,7 +252,8 @@ class Walk:
 
     def _enter(self, folder: str, entry: os.DirEntry, device: int, waiting: list) -> bool:
         """Let a folder wait for its turn; True when it is on another file system, and so does not."""
-        path, one_file_system = os.path.join(folder, entry.name), self._bounds.one_file_system
+        path = os.path.join(folder, entry.name)
+        one_file_system = self._bounds.one_file_system
         if one_file_system and self._mounted.get(path, device) != device:
             # Not even a look: where a file server does not answer, that would wait for ever.
             return self._mounted[path] not in self._kernels_own
@@ -259,7 +267,8 @@ class Walk:
         if len(waiting) < _MOST_WAITING:
             waiting.append((path, (status.st_dev, status.st_ino)))
         else:
-            self.complete, self._crowded = False, folder
+            self.complete = False
+            self._crowded = folder
         return False
 
     # --- one file -----------------------------------------------------------------------------------------------------

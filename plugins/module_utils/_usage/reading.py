@@ -6,7 +6,8 @@
 
 Other users own many of these files. So nothing is opened that is not a regular file by the look before (opening a
 device can act on it; opening a FIFO can hang), the look is repeated on the descriptor, and no content goes anywhere
-but into a parser for public keys. Files that the user names are read by safe_files.read_file instead, where every problem
+but into a parser for public keys. Files that the user names are read by safe_files.read_file instead, where every
+problem
 is an error.
 """
 
@@ -62,7 +63,8 @@ def read_present(paths: Iterable[str], limit: int, problems: list[str]) -> Itera
 
 def read_on(descriptor: int, head: bytes, limit: int, announced: int) -> bytes:
     """The head and what follows it, up to so many bytes in all, whatever size was announced."""
-    chunks, size = [head], len(head)
+    chunks = [head]
+    size = len(head)
     while size < limit:
         chunk = os.read(descriptor, min(limit - size, max(announced - size + 1, 4096)))
         if not chunk:

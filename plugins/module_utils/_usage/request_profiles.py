@@ -41,9 +41,12 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_KEY_USAGE, _EXTENDED_KEY_USAGE = "2.5.29.15", "2.5.29.37"
-_SERVER_AUTH, _TIME_STAMPING = "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.8"
-_SUBJECT_ALT_NAME, _BASIC_CONSTRAINTS = "2.5.29.17", "2.5.29.19"
+_KEY_USAGE = "2.5.29.15"
+_EXTENDED_KEY_USAGE = "2.5.29.37"
+_SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
+_TIME_STAMPING = "1.3.6.1.5.5.7.3.8"
+_SUBJECT_ALT_NAME = "2.5.29.17"
+_BASIC_CONSTRAINTS = "2.5.29.19"
 #: What has an attribute of its own in ``Content``.
 _NAMED = (_KEY_USAGE, _EXTENDED_KEY_USAGE, _SUBJECT_ALT_NAME, _BASIC_CONSTRAINTS)
 
@@ -139,7 +142,8 @@ def read_wanted(item: dict, usage: str, key_id: str, algorithm: str) -> Content:
     further = further_extensions.read(item, usage)
     extensions |= {(extension.oid, extension.critical) for extension in further}
     bits = usages.list_key_usage_bits(usage)
-    authority, hash_name = item["certificate_authority"], _algorithms.choose_signature_hash(algorithm)
+    authority = item["certificate_authority"]
+    hash_name = _algorithms.choose_signature_hash(algorithm)
     content = Content(
         key_id, subject, alternatives, bits, purposes, authority, frozenset(extensions), hash_name, further
     )
@@ -250,7 +254,8 @@ def content_of(request: x509.CertificateSigningRequest) -> Content:
     if constraints and constraints != x509.BasicConstraints(authority, None):
         raise ValueError("a path length constraint is never requested")
     hash_name = _read_hash_name(request)
-    key_id, bits = identity.key_id_of_public_key(request.public_key()), _list_bits(values.get(_KEY_USAGE))
+    key_id = identity.key_id_of_public_key(request.public_key())
+    bits = _list_bits(values.get(_KEY_USAGE))
     further = _read_further(request, dict(extensions))
     content = Content(key_id, request.subject, alternatives, bits, purposes, authority, extensions, hash_name, further)
     return replace(

@@ -31,17 +31,38 @@ except ImportError as error:
 
 #: Names of attributes: RFC 4514's and OpenSSL's (RFC 4519, RFC 2985).
 _ATTRIBUTES = {
-    **{"CN": "2.5.4.3", "commonName": "2.5.4.3", "C": "2.5.4.6", "countryName": "2.5.4.6"},
-    **{"ST": "2.5.4.8", "stateOrProvinceName": "2.5.4.8", "S": "2.5.4.8", "L": "2.5.4.7", "localityName": "2.5.4.7"},
-    **{"O": "2.5.4.10", "organizationName": "2.5.4.10", "OU": "2.5.4.11", "organizationalUnitName": "2.5.4.11"},
-    **{"STREET": "2.5.4.9", "streetAddress": "2.5.4.9", "serialNumber": "2.5.4.5", "title": "2.5.4.12"},
-    **{"SN": "2.5.4.4", "surname": "2.5.4.4", "GN": "2.5.4.42", "givenName": "2.5.4.42"},
-    **{"DC": "0.9.2342.19200300.100.1.25", "domainComponent": "0.9.2342.19200300.100.1.25"},
-    **{"UID": "0.9.2342.19200300.100.1.1", "userId": "0.9.2342.19200300.100.1.1"},
-    **{"E": "1.2.840.113549.1.9.1", "emailAddress": "1.2.840.113549.1.9.1"},
+    "CN": "2.5.4.3",
+    "commonName": "2.5.4.3",
+    "C": "2.5.4.6",
+    "countryName": "2.5.4.6",
+    "ST": "2.5.4.8",
+    "stateOrProvinceName": "2.5.4.8",
+    "S": "2.5.4.8",
+    "L": "2.5.4.7",
+    "localityName": "2.5.4.7",
+    "O": "2.5.4.10",
+    "organizationName": "2.5.4.10",
+    "OU": "2.5.4.11",
+    "organizationalUnitName": "2.5.4.11",
+    "STREET": "2.5.4.9",
+    "streetAddress": "2.5.4.9",
+    "serialNumber": "2.5.4.5",
+    "title": "2.5.4.12",
+    "SN": "2.5.4.4",
+    "surname": "2.5.4.4",
+    "GN": "2.5.4.42",
+    "givenName": "2.5.4.42",
+    "DC": "0.9.2342.19200300.100.1.25",
+    "domainComponent": "0.9.2342.19200300.100.1.25",
+    "UID": "0.9.2342.19200300.100.1.1",
+    "userId": "0.9.2342.19200300.100.1.1",
+    "E": "1.2.840.113549.1.9.1",
+    "emailAddress": "1.2.840.113549.1.9.1",
 }
 _COMMON_NAME = "2.5.4.3"
-_UTF8_STRING, _ATTRIBUTES_OF_REQUEST, _ED25519 = 0x0C, 0xA0, "1.3.101.112"
+_UTF8_STRING = 0x0C
+_ATTRIBUTES_OF_REQUEST = 0xA0
+_ED25519 = "1.3.101.112"
 #: Of a common name that every version of cryptography makes.
 _MOST_BYTES = 64
 _OID = re.compile(r"[012](\.(0|[1-9][0-9]*))+")
@@ -169,7 +190,8 @@ def _make_piece_pattern(separators: str) -> re.Pattern[str]:
     return re.compile(rf"\s*{name}(?P<whole>{quoted}|(?P<value>{value}))\s*(?P<end>[{separators}]|\Z)")
 
 
-_RFC_4514, _OPENSSL = _make_piece_pattern(",;+"), _make_piece_pattern("/+")
+_RFC_4514 = _make_piece_pattern(",;+")
+_OPENSSL = _make_piece_pattern("/+")
 
 
 def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
@@ -191,7 +213,9 @@ def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
 
 def _split_attributes(text: str, piece: re.Pattern[str]) -> tuple[list[_Part], str | None]:
     parts: list[_Part] = []
-    stray, place, end = None, 0, "," if text else ""
+    stray = None
+    place = 0
+    end = "," if text else ""
     while end:
         match = piece.match(text, place)
         if match is None:
@@ -209,7 +233,8 @@ def _split_attributes(text: str, piece: re.Pattern[str]) -> tuple[list[_Part], s
             before = parts.pop() if parts else _Part("CN", "")
             between = text[place - 1 : match.start("whole")] if place else ""
             parts.append(replace(before, value=f"{before.value}{between}{value}"))
-        place, end = match.end(), match["end"]
+        place = match.end()
+        end = match["end"]
     return parts, stray
 
 

@@ -67,10 +67,12 @@ class Statistics:
         self.keys[fate] += keys
 
     def _take_log(self, result: Mapping) -> None:
-        problems, head = result.get("problems"), result.get("head")
+        problems = result.get("problems")
+        head = result.get("head")
         if not isinstance(problems, list) or not isinstance(head, Mapping):
             return
-        number, digest = head.get("number"), str(head.get("digest"))
+        number = head.get("number")
+        digest = str(head.get("digest"))
         valid = result.get("valid") is True
         sound = valid and isinstance(number, int) and re.fullmatch("[0-9a-f]{64}", digest)
         seen = {"number": number, "digest": digest} if sound else None
@@ -87,7 +89,8 @@ class Statistics:
 
 def _classify(row: Mapping, check_mode: bool) -> str:
     """What became of one key."""
-    state, changed = row.get("state"), bool(row.get("changed"))
+    state = row.get("state")
+    changed = bool(row.get("changed"))
     if state == "archived" and not (changed and check_mode):
         return "archived" if changed else "present"
     return "refused" if state == "refused" else "pending"

@@ -304,7 +304,8 @@ class LifecycleAction(ModuleRunner):
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
 
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
-        module, host = str(self._task.action).rpartition(".")[2], str(self._variables.get("inventory_hostname"))
+        module = str(self._task.action).rpartition(".")[2]
+        host = str(self._variables.get("inventory_hostname"))
         path, warnings = id_file.record(module, host, values, bool(self._task.check_mode))
         warnings = [*(result.get("warnings") or []), *warnings]
         return {**result, **({"id_file": path} if path else {}), **({"warnings": warnings} if warnings else {})}

@@ -72,7 +72,8 @@ def read_list(option: dict, value: Any, name: str, _warn: typed_times.Warn) -> A
 
 def read_single(option: dict, value: Any, name: str, warn: typed_times.Warn) -> Any:
     """One value of any type but a list."""
-    kind, last = option.get("type", "str"), re.sub(r".*\.|\[\d+\]$", "", name)
+    kind = option.get("type", "str")
+    last = re.sub(r".*\.|\[\d+\]$", "", name)
     if kind == "int" and isinstance(value, bool):
         raise OptionError(f"{name}: it must be a number, not a boolean (yes, no, true, false)")
     if kind == "dict" and not _is_dictionary(value):

@@ -52,7 +52,8 @@ def require_among(named: Iterable[Any], key_ids: Collection[str]) -> None:
 
 
 def _describe(claim: Mapping[str, Any], known: VaultContents) -> str:
-    key_id, agent_ids = claim["key_id"], claim["agent_ids"]
+    key_id = claim["key_id"]
+    agent_ids = claim["agent_ids"]
     for group in _list_groups(claim, known):
         names = {agent.agent_id: agent.name for agent in group.agents}
         if not all(isinstance(agent_id, str) and agent_id in names for agent_id in agent_ids):

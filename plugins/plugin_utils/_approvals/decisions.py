@@ -154,7 +154,8 @@ def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """By key ID the decision, of keys that are marked as destroyed by a quorum and have got no hold since."""
     marks = destroyed_archives.read_marks(vault, key_ids)
     decided = _find_decided(vault, "destroy", [(decision_id, key_id) for key_id, decision_id in marks.items()])
-    series, held = read_holds(vault, marks), find_held(vault, marks)
+    series = read_holds(vault, marks)
+    held = find_held(vault, marks)
     return {
         key_id: decision_id
         for (decision_id, key_id), holds in decided.items()

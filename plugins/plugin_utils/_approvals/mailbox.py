@@ -105,7 +105,8 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
 
 def _read_newest(vault: Vault) -> tuple[int, tuple[str, ...]]:
     """The end of the series from 1: a number that somebody claims far ahead stops nothing."""
-    listed, number = set(vault.list("requests/mailbox/")), 0
+    listed = set(vault.list("requests/mailbox/"))
+    number = 0
     while paths.mailbox(number + 1) in listed:
         number += 1
     try:

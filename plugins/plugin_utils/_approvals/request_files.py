@@ -81,7 +81,8 @@ def read_folder(vault: Vault, request_id: str, folder: str) -> tuple[dict[str, _
         raise OptionError(
             f"agent_files: {folder}: {error.strerror}; specify the directory that contains the approval files"
         ) from error
-    files, problems = {}, []
+    files = {}
+    problems = []
     for name in names:
         try:
             files[name] = _load_approvals(vault, os.path.join(folder, name), request_id)
@@ -126,7 +127,8 @@ def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals
         parts = path.split("/")
         if len(parts) != 5 or parts[0] != "approvals":
             raise FormatError(f"{path[:80]!r} is not an approval")
-        key_id, agent_id = check_digest(parts[2]), check_digest(parts[3])
+        key_id = check_digest(parts[2])
+        agent_id = check_digest(parts[3])
         if parts[1] == request_id:
             approvals.setdefault((key_id, agent_id), []).append(content)
     return approvals

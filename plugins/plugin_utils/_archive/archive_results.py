@@ -36,7 +36,9 @@ def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> d
     classes = sorted({name_class(decision) for decision in refused})
     reasons = "; ".join(f"{decision.row['key']}: {(decision.refusal or {})['message']}" for decision in refused)
     return {
-        **{"failed": True, "changed": False, "error_class": classes[0] if len(classes) == 1 else "ArchiveRefusal"},
+        "failed": True,
+        "changed": False,
+        "error_class": classes[0] if len(classes) == 1 else "ArchiveRefusal",
         "msg": f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}",
         "results": [_make_item(decision, "refused" if decision.refusal else "not archived") for decision in decisions],
     }
@@ -68,8 +70,12 @@ def _make_item(decision: Decision, state: str, revision: Record | None = None, c
     """One item of the module's results."""
     return {
         **{name: decision.row[name] for name in ("key", "key_id", "usage", "algorithm")},
-        **{"state": state, "changed": changed, "refusal": decision.refusal, "alarm": decision.is_alarm},
-        **{"record": revision.number if revision else None, "sealed_key": revision.sealed_key if revision else None},
+        "state": state,
+        "changed": changed,
+        "refusal": decision.refusal,
+        "alarm": decision.is_alarm,
+        "record": revision.number if revision else None,
+        "sealed_key": revision.sealed_key if revision else None,
     }
 
 

@@ -73,7 +73,9 @@ class Report:
     """The rows so far, and their counts. A key that is in several files has several rows, and counts once."""
 
     def __init__(self, path: str | None, check_mode: bool, spool: IO[bytes]) -> None:
-        self._path, self._check_mode, self._spool = path, check_mode, spool
+        self._path = path
+        self._check_mode = check_mode
+        self._spool = spool
         self._counts = dict.fromkeys(_STATES, 0)
         self._new = 0
         self._named: dict[str, list[str]] = {state: [] for state in _STATES}
@@ -152,7 +154,8 @@ def _describe(row: dict) -> dict:
     if row["error"]:
         state = "failed"
     elif "key_id" not in row:
-        state, reason = "skipped", "it has no private key" if row["line"] else "it is not in the list"
+        state = "skipped"
+        reason = "it has no private key" if row["line"] else "it is not in the list"
     elif not problem:
         state = "archived"
     elif row["alarm"]:

@@ -116,8 +116,11 @@ def _read_facts(row: dict) -> KeyFacts:
 def make_receipt(record: Record, head: Head, row: dict) -> dict:
     """What the host keeps of an archive."""
     return {
-        **{"key_id": record.key_id, "usage": record.usage, "sealed_key": record.sealed_key},
-        **{"log_number": head.number, "log_digest": head.digest},
+        "key_id": record.key_id,
+        "usage": record.usage,
+        "sealed_key": record.sealed_key,
+        "log_number": head.number,
+        "log_digest": head.digest,
         "place": "" if row["container"] == "pkcs12" else places.normalize(row["key"]),
     }
 

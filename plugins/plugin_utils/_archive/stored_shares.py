@@ -28,7 +28,8 @@ if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 
-_PLAIN, _LAYERED = "shares/", "layered/"
+_PLAIN = "shares/"
+_LAYERED = "layered/"
 
 
 def find(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:

@@ -25,8 +25,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 
 #: The certificates of a configured agent.
 _MEMBERS = {
-    **{"encryption_certificate": "encryption", "signing_certificate": "signing"},
-    **{"wrapping_certificate": "wrapping", "post_quantum_certificate": "post-quantum"},
+    "encryption_certificate": "encryption",
+    "signing_certificate": "signing",
+    "wrapping_certificate": "wrapping",
+    "post_quantum_certificate": "post-quantum",
 }
 #: No module makes this certificate anew while the old one is there.
 _REMEDIES = {

@@ -191,7 +191,8 @@ def _find_signing(
     for key in all_keys:
         places.setdefault(key.key_id or "", key)
     for key_id, evidence in signing.items():
-        record, current = vault.records[key_id][-1], places.get(key_id)
+        record = vault.records[key_id][-1]
+        current = places.get(key_id)
         host, place = (current.host, current.place) if current else (record.host, record.place)
         proven = [piece for piece in evidence if piece.proof]
         detail = "; ".join(f"{piece.text} ({piece.proof})" if piece.proof else piece.text for piece in evidence[:5])

@@ -91,7 +91,8 @@ def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
     """Keys for which today's agents have no quorum. Frozen and damaged archives have findings of their own."""
     for key_id, found in vault.survey.keys.items():
         if found.obstacle in (NO_QUORUM, CONDEMNED) and not found.is_written_off:
-            latest, cause = found.key.revisions[-1], explanations.explain_obstacle(found, vault.survey.roster)
+            latest = found.key.revisions[-1]
+            cause = explanations.explain_obstacle(found, vault.survey.roster)
             kind = finding_kinds.NOT_RECOVERABLE
             yield Finding(kind, latest.host, latest.place, key_id, cause.text, remedy=cause.remedy)
 

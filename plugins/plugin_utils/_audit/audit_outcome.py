@@ -126,7 +126,8 @@ def is_reached(outcome: dict, fail_at: str) -> bool:
 def _describe_finding(finding: Finding, decision: Accepted | None) -> dict:
     counts = decision is not None and not decision.is_over
     # What hosts sent is escaped already; records and freezes in the vault hold texts of hosts too.
-    place, detail = names.show(finding.place), names.show(finding.detail)
+    place = names.show(finding.place)
+    detail = names.show(finding.detail)
     if decision and decision.is_over:
         detail += f" (it was accepted until {decision.acceptance.expires}: {decision.acceptance.reason})"
     row = _FindingRow(
@@ -154,7 +155,8 @@ def _list_keys(
     for row in rows:
         if row["accepted"] is None:
             by_host.setdefault(row["host"], []).append(row)
-    usages, inventory = iter(judgement.usages), []
+    usages = iter(judgement.usages)
+    inventory = []
     for host in hosts:
         severities: dict[str, list[str]] = {}  # by place, the worst first
         for row in by_host.get(host.name, ()):
@@ -246,9 +248,13 @@ def _summarize(
 
 def _describe_host(host: HostSeen) -> dict:
     return {
-        **{"host": host.name, "audited": host.problem is None, "problem": host.problem, "keys": len(host.keys)},
-        **{"certificates": sum(certificate.kind == "certificate" for certificate in host.certificates)},
-        **{"ssh_entries": len(host.authorized), "receipts": len(host.receipts)},
+        "host": host.name,
+        "audited": host.problem is None,
+        "problem": host.problem,
+        "keys": len(host.keys),
+        "certificates": sum(certificate.kind == "certificate" for certificate in host.certificates),
+        "ssh_entries": len(host.authorized),
+        "receipts": len(host.receipts),
         "not_looked_at": list(host.not_looked_at),
     }
 
@@ -257,11 +263,9 @@ def _describe_vault(vault: VaultSeen | None) -> dict | None:
     if vault is None:
         return None
     return {
-        **{
-            "archived_keys": len(vault.records),
-            "registered_keys": len(vault.registered),
-            "frozen_keys": len(vault.frozen),
-        },
+        "archived_keys": len(vault.records),
+        "registered_keys": len(vault.registered),
+        "frozen_keys": len(vault.frozen),
         "head": {"number": vault.head[0], "digest": vault.head[1]},
     }
 
@@ -273,7 +277,8 @@ def _list_repairs(all_keys: Sequence[KeySeen], judgement: Judgement, policy: Pol
     for key, used in zip(all_keys, judgement.usages):
         if (key.host, key.place) in wrong and key.mode is not None and key.path[:1] == "/":
             rules = policy.rule_for(used.name) if policy else {}
-            path, change = key.path, dict(_repair(key, key.mode, rules))
+            path = key.path
+            change = dict(_repair(key, key.mode, rules))
             if change:
                 # Without its passphrase, the host cannot compare the key ID of an encrypted key.
                 key_id = None if key.encrypted else key.key_id

@@ -93,7 +93,8 @@ def find_lonely_certificates(
                     "no host has the private key for the certificate of "
                     f"{certificate.subject or 'an unnamed subject'}.{more}"
                 )
-                subject, remedy = certificate.not_after or "", _KEEP_CERTIFICATE if archived else ""
+                subject = certificate.not_after or ""
+                remedy = _KEEP_CERTIFICATE if archived else ""
                 kind = finding_kinds.CERTIFICATE_WITHOUT_KEY
                 yield Finding(kind, host.name, certificate.source, certificate.key_id, detail, subject, remedy=remedy)
 
@@ -125,7 +126,8 @@ def find_ending_requesters(hosts: Sequence[HostSeen], named: Mapping[str, Any], 
                 and (ending := _judge_end(certificate, moment))
             ):
                 detail = f"the requester's certificate {ending[0]} on {certificate.not_after}"
-                kind, subject = finding_kinds.REQUESTER_CERTIFICATE_ENDS, certificate.not_after or ""
+                kind = finding_kinds.REQUESTER_CERTIFICATE_ENDS
+                subject = certificate.not_after or ""
                 yield Finding(kind, host.name, path, certificate.key_id, detail, subject, ending[1])
 
 
@@ -140,7 +142,8 @@ def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], moment: Moment) 
     for subject, certificate in newest.items():
         if ending := _judge_end(certificate, moment):
             detail = f"the certificate of the data recovery agent {subject} {ending[0]} on {certificate.not_after}"
-            kind, place = finding_kinds.AGENT_CERTIFICATE_EXPIRING, (certificate.host, certificate.source)
+            kind = finding_kinds.AGENT_CERTIFICATE_EXPIRING
+            place = (certificate.host, certificate.source)
             yield Finding(kind, *place, certificate.key_id, detail, subject, ending[1], _RENEW_DATA_RECOVERY_AGENT)
 
 

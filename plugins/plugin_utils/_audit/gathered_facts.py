@@ -181,7 +181,8 @@ def _read_public_keys(value: Any) -> dict[str, str]:
 
 
 def _read_key(host: str, row: Mapping, by_key: Mapping[str, list[CertificateSeen]], declared: Mapping) -> KeySeen:
-    path, key_id = host_rows.read_text(row.get("key")) or "", row.get("key_id")
+    path = host_rows.read_text(row.get("key")) or ""
+    key_id = row.get("key_id")
     place = f"{path} (key {row['part']})" if isinstance(row.get("part"), int) else path
     key_id = key_id if isinstance(key_id, str) and _KEY_ID.fullmatch(key_id) else None
     evidence = row["evidence"] if isinstance(row.get("evidence"), Mapping) else {}
@@ -240,7 +241,8 @@ def _name_owner(item: dict, row: Mapping) -> dict:
 
 def _merge(searched: Iterable[CertificateSeen], near: Iterable[CertificateSeen]) -> tuple[CertificateSeen, ...]:
     """The certificates of the search, and those beside the key that the search missed."""
-    searched, near = tuple(searched), tuple(near)
+    searched = tuple(searched)
+    near = tuple(near)
     if not near:
         return searched
     known = {
@@ -259,7 +261,8 @@ def _merge(searched: Iterable[CertificateSeen], near: Iterable[CertificateSeen])
 
 
 def _read_certificate(host: str, row: Mapping, kind: str) -> CertificateSeen:
-    usage, extended = row.get("key_usage"), row.get("extended_key_usage")
+    usage = row.get("key_usage")
+    extended = row.get("extended_key_usage")
     paths = host_rows.require_texts(row.get("paths")) or (host_rows.read_text(row.get("source")) or "",)
     return CertificateSeen(
         host=host,
@@ -293,12 +296,14 @@ def _read_der(text: Any) -> bytes:
 
 
 def _read_receipt(host: str, row: Mapping) -> ReceiptSeen | None:
-    key_id, sealed = row.get("key_id"), row.get("sealed_key")
+    key_id = row.get("key_id")
+    sealed = row.get("sealed_key")
     if not (
         isinstance(key_id, str) and _KEY_ID.fullmatch(key_id) and isinstance(sealed, str) and _KEY_ID.fullmatch(sealed)
     ):
         return None
-    number, digest = row.get("log_number"), row.get("log_digest")
+    number = row.get("log_number")
+    digest = row.get("log_digest")
     return ReceiptSeen(
         *(host, key_id, sealed, host_rows.read_text(row.get("usage")) or ""),
         log_number=number if isinstance(number, int) and 0 <= number <= _LARGEST else 0,

@@ -204,7 +204,8 @@ def _list_certificate_violations(
         known.of_purposes[allows] = policy_judge.judge_certificate(
             policy, name, key_usage=allows[1], extended_key_usage=allows[2]
         )
-    begin, end = parse_moment(certificate.not_before), parse_moment(certificate.not_after)
+    begin = parse_moment(certificate.not_before)
+    end = parse_moment(certificate.not_after)
     return policy_judge.judge_certificate(policy, name, not_before=begin, not_after=end) + known.of_purposes[allows]
 
 

@@ -34,7 +34,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_NAMES, _KEYS = 5000, 500
+_NAMES = 5000
+_KEYS = 500
 #: Action and outcome of the audit's own events.
 ACTION = "audit"
 _DIGEST = 64

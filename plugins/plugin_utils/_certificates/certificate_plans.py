@@ -103,7 +103,9 @@ def make(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Plan:
 
 def validate(plan: Plan, policy: object) -> Plan:
     """The plan with the new certificate, if there is one, or with its refusal."""
-    item, asked, after = plan.item, plan.asked, None
+    item = plan.item
+    asked = plan.asked
+    after = None
     reply = plan.reply or Reply(item["issued"] or plan.seen["issued"], item["issued_by"])
     if not (plan.is_missing and asked and reply.issued):
         return plan

@@ -75,7 +75,8 @@ class Issued:
 
     def check_moment(self) -> None:
         """Raise CertificateRefused unless it is valid now."""
-        begin, end = self.shown["not_before"], self.shown["not_after"]
+        begin = self.shown["not_before"]
+        end = self.shown["not_after"]
         if not begin or not end or not times.parse(begin) - _CLOCKS <= times.now() < times.parse(end):
             raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
@@ -136,7 +137,8 @@ def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
     Raises:
         CertificateRefused, PolicyRefused: see the steps above.
     """
-    facts, asked = issued.facts, terms.asked
+    facts = issued.facts
+    asked = terms.asked
     if facts.key_id != asked.key_id:  # 1
         raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
     issued.check_moment()  # 2
@@ -256,7 +258,8 @@ def _list_changed(issued: Issued, asked: Content) -> list[str]:
 
 def _list_changed_limits(issued: Issued, terms: Terms, excess_is_named: bool) -> Iterator[str]:
     """What the CSR leaves open is the CA's choice, and no change."""
-    facts, asked = issued.facts, terms.asked
+    facts = issued.facts
+    asked = terms.asked
     usage_pairs = ((asked.key_usage, facts.key_usage), (asked.purposes, facts.extended_key_usage))
     for wanted, given in () if excess_is_named else usage_pairs:
         if wanted and given and set(wanted) != set(given):

@@ -51,7 +51,8 @@ def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict
         canonical.check_fields(seen, _SEEN, "a certificate")
     if seen["problem"]:
         return Verdict(seen["digest"], seen["problem"])
-    path, usage = next_of(aside(item, "certificate")), seen["archived_usage"] or item["usage"] or row["usage"]
+    path = next_of(aside(item, "certificate"))
+    usage = seen["archived_usage"] or item["usage"] or row["usage"]
     try:
         certificate = replace(issued.read(seen["certificate"]), unused=describe.make_printable(seen["unused"]))
     except Refusal as error:

@@ -72,7 +72,8 @@ def _add_holds(found: Retention, key_id: str, theirs: Sequence[bytes], ours: Seq
     known = Counter(_identify(decisions.parse_hold(content)) for content in ours)
     # A release covers all earlier holds, so it is taken only if the vault has none that the agents did not see.
     is_continued = list(ours) == list(theirs[: len(ours)])
-    number, decision_ids = len(ours), set()
+    number = len(ours)
+    decision_ids = set()
     for hold in map(decisions.parse_hold, theirs):
         if known[_identify(hold)] > 0:
             known[_identify(hold)] -= 1

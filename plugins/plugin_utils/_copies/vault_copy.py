@@ -65,7 +65,9 @@ class Copier:
     """
 
     def __init__(self, source: Vault, destination: Vault, tell: Callable[[str, int], None]) -> None:
-        self._source, self._destination, self._tell = source, destination, tell
+        self._source = source
+        self._destination = destination
+        self._tell = tell
 
     def compare(self, folder: str) -> Count:
         """Compare the contents of every object of a folder that both have; nothing is written.
@@ -142,7 +144,8 @@ class Copier:
     def _compare(self, paths: list[str]) -> tuple[list[str], int]:
         """Names that still have to be destroyed, and how many are destroyed in the source."""
         # The destination first: an object that is destroyed between the two readings then shows as a difference.
-        theirs, ours = self._destination.read(paths), self._source.read(paths)
+        theirs = self._destination.read(paths)
+        ours = self._source.read(paths)
         other = [path for path in paths if path in ours and path in theirs and ours[path] != theirs[path]]
         if other:
             raise VaultsDiffer(

@@ -74,7 +74,8 @@ def read_certificates(
     """Those of these keys in the vault's notes and records, and among ``more``."""
     revisions = (item for key_id in key_ids if key_id in survey.keys for item in survey.keys[key_id].key.revisions)
     known = (each.der for each in (*key_notes.read_certificates(vault, key_ids), *more))
-    found, now = [], times.write_time(times.now())
+    found = []
+    now = times.write_time(times.now())
     for der in sorted({*known, *(der for item in revisions for der in item.certificates)}):
         try:
             facts = certificate_reading.read_tolerantly(der, "")
@@ -107,7 +108,8 @@ def compare(
     for serial in sorted(serials - {_normalize(each.shown["serial"]) for each in certificates}):
         raise OptionError(f"revoked_by_hand: no valid certificate of these keys has the serial number {serial}")
     rows = {row.get("digest"): row for row in outcomes}
-    result, revoked = Revocations(), key_notes.find_revoked(vault, (each.digest for each in certificates))
+    result = Revocations()
+    revoked = key_notes.find_revoked(vault, (each.digest for each in certificates))
     for each in certificates:
         row = rows.get(each.digest, {})
         by = (

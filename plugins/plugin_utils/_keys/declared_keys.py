@@ -44,7 +44,8 @@ _SERVED = {"leaf", "chain", "fullchain", "reload", "restart"}
 def expand(options: Mapping, warn: Warn) -> dict:
     """The options of provisioned_keys, with a list for each of its modules in place of ``keys`` and ``issuer``."""
     rest = dict(options)
-    keys, issuer = rest.pop("keys", None), rest.pop("issuer", None)
+    keys = rest.pop("keys", None)
+    issuer = rest.pop("issuer", None)
     if "keys" not in options:
         if issuer:
             raise OptionError("issuer: it applies only to keys; set keys, or the issuer of each item of certify")

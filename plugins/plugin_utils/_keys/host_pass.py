@@ -50,7 +50,8 @@ class HostPass:
         """``belongs`` has the paths at which the vault expects an archived key."""
         self.items = dict(items)
         self.stored: dict[str, str] = {}
-        self._call, self._belongs = call, belongs
+        self._call = call
+        self._belongs = belongs
         self._seen: dict[str, HostReply] = {}
         self._receipts: list[dict] = []
 
@@ -96,7 +97,8 @@ class HostPass:
 
     def _send(self, steps: list[dict], items: Mapping[str, list]) -> list[HostReply]:
         """The replies to these steps, up to a look that failed. Only their keys travel, since they have passphrases."""
-        receipts, self._receipts = self._receipts, []
+        receipts = self._receipts
+        self._receipts = []
         options = {option: items.get(module, []) for module, option in KEYS_OF.items()}
         whole = self._call("steps", {"steps": [*receipts, *steps]}, **options)
         answers = whole.relay["replies"]

@@ -76,12 +76,15 @@ def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
     shown = ("key", "key_id", "next", "next_key_id", "algorithm", "usage", "not_after", "problem")
     return {
         **{name: row[name] for name in shown},
-        **{"state": state, "reasons": reasons, "made": times.write_time(since) if since else None},
+        "state": state,
+        "reasons": reasons,
+        "made": times.write_time(since) if since else None,
         "renewal_id": row.get("renewal_id"),
         "old": [
             {
                 **{name: old[name] for name in ("key", "key_id", "replaced")},
-                **{"signs": only_signs(old, history.archived), "retire": _is_over(old, row, wish, history)},
+                "signs": only_signs(old, history.archived),
+                "retire": _is_over(old, row, wish, history),
             }
             for old in row["old"]
         ],

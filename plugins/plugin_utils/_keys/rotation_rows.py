@@ -26,7 +26,10 @@ _SWITCHED = {"key": str, "state": str, "changed": bool}
 _SWITCHED_TEXTS = ("key_id", "old_key_id", "old", "certificate", "problem")
 #: What a key in this state has.
 _HAS = {
-    **{"missing": (), "current": ("key_id", "modified"), "waiting": ("next_key_id",), "ready": ("next_key_id",)},
+    "missing": (),
+    "current": ("key_id", "modified"),
+    "waiting": ("next_key_id",),
+    "ready": ("next_key_id",),
     "switched": ("key_id", "old_key_id"),
 }
 _DIGESTS = ("key_id", "next_key_id", "old_key_id", "archived", "next_archived")

@@ -97,7 +97,8 @@ def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mappin
 
 class _Reader:
     def __init__(self, vault: Vault, groups: Sequence[DesiredGroup]) -> None:
-        self._vault, self._groups = vault, {each.group.name: each for each in groups}
+        self._vault = vault
+        self._groups = {each.group.name: each for each in groups}
         self._survey = read_survey(vault, [each.option for each in groups])
         self.agenda = Agenda(self._survey)
         keys = [found.key for found in self._survey.keys.values()]

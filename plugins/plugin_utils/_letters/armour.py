@@ -26,7 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
 
-LETTER, REPLY = "LETTER", "REPLY"
+LETTER = "LETTER"
+REPLY = "REPLY"
 #: Compressed bytes in one file: about 20,000 keys with the post-quantum layer. A larger message has several parts.
 PART_LIMIT = 48 * 1024 * 1024
 #: Bytes of a file as it arrives, and of a whole message when it is unpacked.
@@ -59,7 +60,8 @@ class Part:
 def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
     """Write ``PATH.txt``, or ``PATH.1of2.txt`` and so on, with mode 0600; returns the paths."""
     packed = _pack(message)
-    starts, digest = range(0, len(packed), PART_LIMIT), hashlib.sha256(packed).digest()
+    starts = range(0, len(packed), PART_LIMIT)
+    digest = hashlib.sha256(packed).digest()
     names = (
         [f"{path}.{index + 1}of{len(starts)}.txt" for index in range(len(starts))] if starts[1:] else [f"{path}.txt"]
     )
@@ -111,7 +113,8 @@ def _find_parts(kind: str, content: bytes) -> list[Part]:
 
 def _decode(text: bytes) -> Part:
     block = memoryview(base64.b64decode(text + b"==") if len(text) % 4 != 1 else b"")
-    body, checksum = block[:-_CHECKSUM], block[-_CHECKSUM:]
+    body = block[:-_CHECKSUM]
+    checksum = block[-_CHECKSUM:]
     if len(body) < _PREFIX.size or hashlib.sha256(body).digest()[:_CHECKSUM] != checksum:
         raise FormatError("it is damaged: text is missing or was changed. Have it sent again, as an attachment")
     message_id, number, total = _PREFIX.unpack_from(body)
@@ -122,7 +125,8 @@ def join(parts: Sequence[Part]) -> Message:
     """The message of these parts, in any order; raises FormatError."""
     if len({part.message_id for part in parts}) > 1:
         raise FormatError("there are several messages; take one at a time")
-    data, numbers = {part.number: part.data for part in parts}, range(1, parts[0].total + 1)
+    data = {part.number: part.data for part in parts}
+    numbers = range(1, parts[0].total + 1)
     if missing := [str(number) for number in numbers if number not in data]:
         raise FormatError(f"it is incomplete: part {', '.join(missing[:10])} of {len(numbers)} is missing")
     try:

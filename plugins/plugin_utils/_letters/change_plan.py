@@ -101,7 +101,9 @@ class AgentChange:
 
     def describe(self) -> str:
         """All its rounds."""
-        old, new, receiver = self.difference.group, self.difference.desired.group, self.receiver.name
+        old = self.difference.group
+        new = self.difference.desired.group
+        receiver = self.receiver.name
         about = f"{new.name}, {count_keys(len({place[0] for place in self.difference.places}))}"
         if self.leaving and not self.helpers:
             return f"{about}: {self.leaving.name} hands over, then {receiver} takes over."
@@ -149,7 +151,8 @@ def explain_unlisted(desired: Mapping[str, DesiredGroup], present: Sound) -> tup
                 is_renamed = names.isdisjoint(desired) or any(any(map(each.has, group.agents)) for each in others)
                 text = f"{group.name} ({group.threshold} of {', '.join(sorted(one.name for one in group.agents))})"
                 found.setdefault((text, is_renamed), set()).add(revision.key_id)
-    problems, remarks = [], []
+    problems = []
+    remarks = []
     for (text, is_renamed), key_ids in sorted(found.items()):
         fact = f"The group {text} can decrypt {count_keys(len(key_ids))}, and the inventory has no group of that name."
         if is_renamed:
@@ -210,7 +213,8 @@ def _require_recipient(changes: Sequence[AgentChange]) -> None:
 
 def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
     """The successor of each agent who leaves: as declared, else of the same name, else in the order of the names."""
-    desired, ids = difference.desired, {agent.agent_id for agent in difference.group.agents}
+    desired = difference.desired
+    ids = {agent.agent_id for agent in difference.group.agents}
     leaving = sorted((agent for agent in difference.group.agents if not desired.has(agent)), key=lambda one: one.name)
     joining = {agent.name: agent for agent in desired.group.agents if agent.agent_id not in ids}
     if not desired.has_size_of(difference.group) or len(leaving) != len(joining):
@@ -246,7 +250,8 @@ def _plan_successions(
 
 
 def _plan_resharing(difference: Difference, lost: Set[str]) -> list[AgentChange]:
-    desired, helpers = difference.desired, _choose_helpers(difference, lost)
+    desired = difference.desired
+    helpers = _choose_helpers(difference, lost)
     if any(agent.agent_id in lost for agent in desired.group.agents):  # each new agent must take their shares
         return []
     provers = [agent for agent in desired.group.agents if desired.option["prover"] in (None, agent.name)]
@@ -258,7 +263,8 @@ def _plan_resharing(difference: Difference, lost: Set[str]) -> list[AgentChange]
 
 def _choose_helpers(difference: Difference, lost: Set[str]) -> tuple[RecordedAgent, ...]:
     """Empty without a quorum. Agents who leave are asked only if those who stay are too few."""
-    desired, chosen = difference.desired, difference.desired.option["recipient"]
+    desired = difference.desired
+    chosen = difference.desired.option["recipient"]
     able = [agent for agent in difference.group.agents if agent.agent_id not in lost]
     able.sort(key=lambda agent: (agent.name != chosen, not desired.has(agent), agent.name))
     staying = [agent for agent in able if desired.has(agent) or agent.name == chosen]
@@ -269,7 +275,8 @@ def _choose_helpers(difference: Difference, lost: Set[str]) -> tuple[RecordedAge
 
 def check_names(desired: DesiredGroup, recorded: Set[str]) -> None:
     """Raise RecoveryGroupError for a name in ``successors``, ``recipient`` or ``prover`` that is nobody's."""
-    members, option = {agent.name for agent in desired.group.agents}, desired.option
+    members = {agent.name for agent in desired.group.agents}
+    option = desired.option
     where = f"recovery_groups: group {desired.group.name!r}"
     for member, names, known in (
         ("successors", desired.successors if recorded else (), recorded),

@@ -47,8 +47,13 @@ class Rounds:
     """The rounds of one change."""
 
     def __init__(self, vault: Vault, change: AgentChange, valid: Sound, wanted: Wanted) -> None:
-        self._vault, self._change, self._valid, self._wanted = vault, change, valid, wanted
-        self._places, desired, receiver = change.difference.places, change.difference.desired, change.receiver
+        self._vault = vault
+        self._change = change
+        self._valid = valid
+        self._wanted = wanted
+        self._places = change.difference.places
+        desired = change.difference.desired
+        receiver = change.receiver
         recipient_id = change.helpers[0].agent_id if change.helpers else ""
         self._new: Successor | NewGroup
         if change.leaving:
@@ -58,10 +63,12 @@ class Rounds:
             name = "repair" if change.helpers else "hand_over"
             self._step = Step(name, self._old_id, desired.enrolments_of(receiver), recipient_id)
         else:
-            group, text = desired.group, desired.enrolments_of(receiver)[0].post_quantum_certificate
+            group = desired.group
+            text = desired.enrolments_of(receiver)[0].post_quantum_certificate
             layer = post_quantum_layer.read_certificate(text, "post_quantum_certificate", None) if text else b""
             self._new = make_new_group(group, receiver.agent_id, layer)
-            self._old_id, agents = self._new.agent_id, desired.enrolments_of(*group.agents)
+            self._old_id = self._new.agent_id
+            agents = desired.enrolments_of(*group.agents)
             self._step = Step("reshare", self._old_id, agents, recipient_id, group.name, group.threshold, receiver.name)
 
     def ask_next(self) -> bool:
@@ -89,7 +96,8 @@ class Rounds:
         return {place, *(other for other, share in shares.items() if share == shares.get(place))}
 
     def _ask_makers(self, maker: RecordedAgent, places: set[Place]) -> None:
-        helpers, old = self._change.helpers[1:], self._change.difference.group
+        helpers = self._change.helpers[1:]
+        old = self._change.difference.group
         step = replace(self._step, old_group_id=successions.identify_group(old) if self._change.helpers else "")
         released = {agent: self._read(paths.replacement, maker.agent_id, [agent]) for agent in helpers}
         needed = old.threshold - 1 if self._change.helpers else 0

@@ -93,10 +93,12 @@ def sign(
     purpose: str, targets: Sequence[Target], reason: str, validity: datetime.timedelta = _VALIDITY
 ) -> tuple[str, bytes]:
     """ID and envelope of a new decision. Its requester is a key that is used once: only the agents authorize it."""
-    key, now = ec.generate_private_key(ec.SECP256R1()), times.now()
+    key = ec.generate_private_key(ec.SECP256R1())
+    now = times.now()
     name = x509.Name.from_rfc4514_string("CN=playbook agents")
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
     certificate = builder.not_valid_before(now).not_valid_after(now + validity).sign(key, hashes.SHA256())
-    der, expires = certificate.public_bytes(serialization.Encoding.DER), times.write_time(now + validity)
+    der = certificate.public_bytes(serialization.Encoding.DER)
+    expires = times.write_time(now + validity)
     decision = decision_statement.make(purpose, targets, reason, expires, der)
     return decision.make_id(), decision.sign(key)

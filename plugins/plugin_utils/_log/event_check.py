@@ -79,7 +79,8 @@ class Check:
         if not re.fullmatch("[0-9]{12}", name) or int(name) == 0:
             self._report("misplaced", 0, f"{path} is not a valid event name; this collection did not write it")
             return
-        number, digest = int(name), canonical.hash_bytes(content)
+        number = int(name)
+        digest = canonical.hash_bytes(content)
         event = self._parse(number, content)
         self._check_gap(number, event)
         if event and self._linked and event.previous != self._last.digest:
@@ -93,7 +94,8 @@ class Check:
             self.events.append(event)
         if self.head == self._last and number == self._last.number + 1:
             self.head = Head(number, digest)
-        self._last, self._linked = Head(number, digest), True
+        self._last = Head(number, digest)
+        self._linked = True
         if number in self._wanted:
             self._seen[number] = digest
 

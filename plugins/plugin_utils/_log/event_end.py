@@ -35,7 +35,8 @@ def find_end(vault: Vault, start: int) -> int:
         if not gap:
             return low
         # Something was claimed ahead, or removed: the walk ends below.
-        low, high = start, gap[0]
+        low = start
+        high = gap[0]
 
 
 def _gallop(vault: Vault, start: int) -> tuple[int, int]:

@@ -120,7 +120,8 @@ def append(
         chunk = tuple(pairs[start : start + KEYS_PER_EVENT])
 
         def content(end: _End, chunk: tuple = chunk) -> bytes:
-            before, text = end.head, detail
+            before = end.head
+            text = detail
             if action != moved_vault.ACTION and (move := moved_vault.move_of(vault, end.content)):
                 _require_here(move if new_keys else None)
                 text = moved_vault.write_detail_after(move, detail)

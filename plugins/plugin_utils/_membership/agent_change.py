@@ -40,7 +40,8 @@ class _Taken:
 
     def __init__(self, vault: Vault, successor: RecoveryAgent, shares: Mapping[Place, str]) -> None:
         self.successor = successor
-        self._vault, self._shares = vault, shares
+        self._vault = vault
+        self._shares = shares
         self._handed = HandedOver(vault, paths.handover, successor.agent_id)
         self._statements: dict[successions.Pair, list[bytes]] = {}
 

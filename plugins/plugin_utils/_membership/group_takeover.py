@@ -65,11 +65,14 @@ class Inbox:
     """
 
     def __init__(self, vault: Vault, own_id: str, new: NewGroup, old_ids: set[str]) -> None:
-        self.own_id, self.new = own_id, new
+        self.own_id = own_id
+        self.new = new
         self.path_of = paths.succession if own_id == new.prover_id else paths.takeover
-        self._vault, self._old_ids = vault, old_ids
+        self._vault = vault
+        self._old_ids = old_ids
         taken = list(handovers.walk_taken(vault, new.agent_id, own_id, self.path_of))
-        self._taken, self.taken_places = {share.share for share in taken}, {share.place for share in taken}
+        self._taken = {share.share for share in taken}
+        self.taken_places = {share.place for share in taken}
         self._released = HandedOver(vault, paths.replacement, own_id)
         if own_id == new.prover_id:
             self._released.add_signers((old_ids | {agent.agent_id for agent in new.agents}) - {own_id})

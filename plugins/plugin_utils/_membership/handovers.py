@@ -157,7 +157,9 @@ class HandedOver:
     """
 
     def __init__(self, vault: Vault, path_of: PathOf, to_id: str) -> None:
-        self._vault, self._path_of, self._to_id = vault, path_of, to_id
+        self._vault = vault
+        self._path_of = path_of
+        self._to_id = to_id
         self._signers: set[str] = set()
         self._paths: dict[Place, list[str]] = {}
         # Keys are asked for in the order in which their shares were handed over.

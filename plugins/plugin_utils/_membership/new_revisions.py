@@ -79,7 +79,12 @@ def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
 
 def _make_row(revision: Record, is_new: bool) -> dict:
     return {
-        **{"key_id": revision.key_id, "record": revision.number, "key_owner": revision.key_owner},
-        **{"host": revision.host, "place": revision.place, "usage": revision.usage},
-        **{"state": "completed" if is_new else "missing", "changed": is_new},
+        "key_id": revision.key_id,
+        "record": revision.number,
+        "key_owner": revision.key_owner,
+        "host": revision.host,
+        "place": revision.place,
+        "usage": revision.usage,
+        "state": "completed" if is_new else "missing",
+        "changed": is_new,
     }

@@ -74,7 +74,8 @@ class Roster:
     ) -> None:
         self._recovery_groups = recovery_groups
         self._lost_names = frozenset(_list_lost_names(recovery_groups))
-        self.agents, self.problems = tuple(agents), tuple(dict.fromkeys(problems))
+        self.agents = tuple(agents)
+        self.problems = tuple(dict.fromkeys(problems))
         self.agent_ids = frozenset(agent.agent_id for agent in self.agents)
         self.group_names = frozenset(name for agent in self.agents for name in agent.groups)
         self._by_keys = {(agent.agent_id, agent.signer_id): agent for agent in self.agents}
@@ -155,7 +156,8 @@ def _list_configured(recovery_groups: Sequence[Mapping], problems: list[str]) ->
     for group in recovery_groups:
         lost = groups.read_lost(group)
         for option in group.get("agents") or ():
-            name, group_name = str(option.get("name")), str(group.get("name"))
+            name = str(option.get("name"))
+            group_name = str(group.get("name"))
             where = f"recovery_groups: group {group_name!r}, agent {name!r}"
             try:
                 encryption, signing = (

@@ -100,7 +100,8 @@ def _judge_wished(policy: Policy, item: dict) -> list[Violation]:
 
 def _judge_wished_on_token(policy: Policy, item: dict) -> Iterable[Violation]:
     """What is wrong with the options of a key on a token: its archive, and the request made with it."""
-    usage, request = item["usage"], item.get("request")
+    usage = item["usage"]
+    request = item.get("request")
     if item.get("archive") == "never":
         remedy = "set archive: required, or omit the option"
         for broken in policy_judge.judge_archive(policy, usage, False):
@@ -164,7 +165,8 @@ def check_requests(option: object, items: Sequence[dict], facts: Sequence[dict])
     policy = policy_loading.load_policy(option)
     violations: PlacedViolations = []
     for item, known in zip(items, facts):
-        usage, purposes = known["usage"], known.get("extended_key_usage")
+        usage = known["usage"]
+        purposes = known.get("extended_key_usage")
         broken = list(policy_judge.judge_algorithm(policy, usage, known.get("algorithm")))
         if usage:
             broken += policy_judge.judge_certificate(

@@ -32,7 +32,8 @@ _NAMES = {oid: name for name, oid in _OIDS.items()}
 def judge_algorithm(policy: Policy, usage: str | None, word: str | None) -> Violations:
     """A key's algorithm, as one word like ``rsa-3072``: ``algorithms`` and ``deprecated_algorithms``."""
     rules = policy.rule_for(usage)
-    allowed, deprecated = rules.get("algorithms"), rules.get("deprecated_algorithms")
+    allowed = rules.get("algorithms")
+    deprecated = rules.get("deprecated_algorithms")
     if word is None:
         return ()
     if allowed and not _fits(word, allowed):
@@ -77,7 +78,8 @@ def judge_file(
     for name, value in (("owners", owner), ("groups", trusted_group)):
         rule = rules.get(name)
         if rule and value is not None and value not in _list_words(rule):
-            word, tool = (name[:-1], "chown" if name == "owners" else "chgrp")
+            word = name[:-1]
+            tool = "chown" if name == "owners" else "chgrp"
             violations.append(
                 _make_violation(rule, usage, f"the file's {word} is {value}", f"{tool} it to one that is allowed")
             )
@@ -113,9 +115,12 @@ def judge_recovery_groups(policy: Policy, usage: str | None, groups: Iterable[tu
 
     The rules ``required_recovery_groups``, ``allowed_recovery_groups``, ``minimum_threshold``, ``minimum_agents``.
     """
-    rules, sizes, violations = policy.rule_for(usage), list(groups), []
+    rules = policy.rule_for(usage)
+    sizes = list(groups)
+    violations = []
     names = [name for name, dummy, dummy2 in sizes]
-    required, allowed = rules.get("required_recovery_groups"), rules.get("allowed_recovery_groups")
+    required = rules.get("required_recovery_groups")
+    allowed = rules.get("allowed_recovery_groups")
     for missing in [name for name in _list_words(required) if name not in names]:
         violations.append(
             _make_violation(required, usage, f"the recovery group {missing} is missing", "add it to recovery_groups")
@@ -228,7 +233,8 @@ def _judge_validity(
 
 def _judge_purposes(rules: Mapping[str, Rule], usage: str | None, kind: str, have: Sequence[str]) -> list[Violation]:
     present = {_OIDS.get(purpose, purpose) for purpose in have}
-    required, forbidden = rules.get(f"certificate_required_{kind}"), rules.get(f"certificate_forbidden_{kind}")
+    required = rules.get(f"certificate_required_{kind}")
+    forbidden = rules.get(f"certificate_forbidden_{kind}")
     title = kind.replace("_", " ")
     return [
         _make_violation(

@@ -60,7 +60,8 @@ def read_proposal(row: Any) -> Proposal:
     lines = [*_write_members(item, _ITEM), *_PASSPHRASES[row.get("protection")]]
     if "serverAuth" in item.get("request", {}).get("extended_key_usage", ()):
         lines.append(_SERVICES)
-    notes, obstacles = read_sentences(row.get("notes")), read_sentences(row.get("obstacles"))
+    notes = read_sentences(row.get("notes"))
+    obstacles = read_sentences(row.get("obstacles"))
     return Proposal(_escape(item["key"]), tuple(lines), notes, obstacles)
 
 

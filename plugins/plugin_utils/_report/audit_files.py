@@ -27,7 +27,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
 
-OUTCOME, HEAD, HISTORY = "audit.json", "head.json", "history"
+OUTCOME = "audit.json"
+HEAD = "head.json"
+HISTORY = "history"
 #: Bytes of an outcome, which grows with the fleet (100,000 keys make 150 MB), and of the small files.
 _OUTCOME_LIMIT, _SMALL_LIMIT = 1 << 31, 1 << 20
 #: Items of a list that become JSON together. One by one takes half as long again.
@@ -166,7 +168,8 @@ def _write_rows(items: Iterable) -> Iterator[str]:
         yield "["
         yield from _write_json(items[0])
     else:
-        rows, begin = iter(items), "["
+        rows = iter(items)
+        begin = "["
         while together := list(itertools.islice(rows, _ROWS_AT_ONCE)):
             yield begin + json.dumps(together)[1:-1]
             begin = ", "

@@ -22,7 +22,8 @@ def render_metrics(audit: Mapping) -> str:
 
 def _write_lines(audit: Mapping) -> Iterator[str]:
     summary = audit["summary"]
-    by_id, by_severity = summary["by_id"], summary["findings"]
+    by_id = summary["by_id"]
+    by_severity = summary["findings"]
     keys = Counter((row["usage"] or "unknown", row["algorithm"] or "unknown") for row in audit["keys"])
     yield from _write_gauge(
         "findings", "Findings that are not accepted.", [({"severity": name}, by_severity[name]) for name in by_severity]

@@ -17,8 +17,12 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
 
 WIDTH = 640
-_LABELS, _ROW, _BAR = 180, 34, 20
-_HEIGHT, _FOOT, _LEFT = 200, 26, 56
+_LABELS = 180
+_ROW = 34
+_BAR = 20
+_HEIGHT = 200
+_FOOT = 26
+_LEFT = 56
 #: Algorithms with their own colour; the others share one.
 _MOST = 6
 #: Past audits in the chart.
@@ -104,9 +108,11 @@ def _draw_usages(keys: Sequence[Mapping]) -> Chart | None:
     style = {name: f"c{number}" for number, name in enumerate(first)}
     usages = sorted({usage for usage, dummy in counted}, key=lambda name: -_count_total(counted, name))
     most = max(_count_total(counted, usage) for usage in usages)
-    boxes, texts = [], []
+    boxes = []
+    texts = []
     for number, usage in enumerate(usages):
-        x, y = float(_LABELS), number * _ROW + 6.0
+        x = float(_LABELS)
+        y = number * _ROW + 6.0
         texts.append(Text(_LABELS - 8, y + 15, usage.replace("_", " "), "end"))
         for algorithm in [*first, *sorted(set(algorithms) - set(first))]:
             count = counted[usage, algorithm]
@@ -136,11 +142,14 @@ def _count_total(counted: Counter, usage: str) -> int:
 
 
 def _archive(audit: Mapping) -> Chart | None:
-    needed, archived = audit["summary"]["encryption_keys"], audit["summary"]["archived"]
+    needed = audit["summary"]["encryption_keys"]
+    archived = audit["summary"]["archived"]
     if archived is None or not needed:
         return None
     parts = (("archived", archived, "good"), ("not archived", needed - archived, "bad"))
-    boxes, texts, x = [], [], 0.0
+    boxes = []
+    texts = []
+    x = 0.0
     for name, count, style in parts:
         width = count / needed * WIDTH
         if count:
@@ -183,7 +192,9 @@ def _draw_over_time(history: Sequence[Mapping]) -> Chart | None:
     past = list(history)[-_AUDITS:]
     if len(past) < 2:
         return None
-    columns, names, rows = [], [], []
+    columns = []
+    names = []
+    rows = []
     for audit in past:
         counted = audit["summary"]["findings"]
         columns.append([(severity, counted.get(severity, 0), severity) for severity in SEVERITIES])
@@ -214,11 +225,15 @@ def _draw_columns(
 ) -> Chart:
     """Columns of stacked parts, each (word, number, colour class), over their names."""
     most = max([sum(count for dummy, count, dummy2 in parts) for parts in columns] + [1])
-    top, floor = 16.0, float(_HEIGHT - _FOOT)
-    scale, step = (floor - top) / most, (WIDTH - _LEFT) / len(columns)
-    boxes, texts = [], [Text(_LEFT - 6, top + 4, str(most), "end"), Text(_LEFT - 6, floor, "0", "end")]
+    top = 16.0
+    floor = float(_HEIGHT - _FOOT)
+    scale = (floor - top) / most
+    step = (WIDTH - _LEFT) / len(columns)
+    boxes = []
+    texts = [Text(_LEFT - 6, top + 4, str(most), "end"), Text(_LEFT - 6, floor, "0", "end")]
     for number, parts in enumerate(columns):
-        x, y = _LEFT + number * step + step * 0.12, floor
+        x = _LEFT + number * step + step * 0.12
+        y = floor
         for word, count, style in parts:
             if count:
                 y -= count * scale

@@ -65,7 +65,10 @@ class OldShares:
         self.unproven: set[str] = set()
         self.silent: set[str] = set()
         self.absent: set[str] = set()
-        self._vault, self._decision_id, self._decision, self._groups = vault, decision_id, decision, recovery_groups
+        self._vault = vault
+        self._decision_id = decision_id
+        self._decision = decision
+        self._groups = recovery_groups
         self._retires = decision.purpose == "retire"
         self._replaced = ReplacedShares(vault)
         self._approved: set[str] = set()
@@ -165,7 +168,9 @@ class OldShares:
         states = {True: f"not {done}", False: done}
         return [
             {
-                **{"key_id": target.key_id, "key_owner": target.key_owner, "changed": target.key_id in self._changed},
+                "key_id": target.key_id,
+                "key_owner": target.key_owner,
+                "changed": target.key_id in self._changed,
                 "state": states[target.key_id in lying_open] if target.key_id in self._approved else "not approved",
             }
             for target in page

@@ -105,7 +105,8 @@ class NamedShares:
     """
 
     def __init__(self, vault: Vault, purpose: str = "protect") -> None:
-        self._vault, self._retires = vault, purpose == "retire"
+        self._vault = vault
+        self._retires = purpose == "retire"
         self._replaced = ReplacedShares(vault)
         self._messages = handed_messages.read(vault, self._retires).values()
         self._handed = {seat for handed in self._messages for seat in handed.seats}

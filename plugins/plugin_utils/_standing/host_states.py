@@ -20,8 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-COMPROMISED, RETIRED, REBUILT = "compromised", "retired", "rebuilt"
-_FORMAT, _MEMBERS = "keyops-host-state/1", ("host", "state", "reason")
+COMPROMISED = "compromised"
+RETIRED = "retired"
+REBUILT = "rebuilt"
+_FORMAT = "keyops-host-state/1"
+_MEMBERS = ("host", "state", "reason")
 _REBUILT = "-e keyops_rebuilt=true -e keyops_reason=REASON"
 _REMEDIES = {
     COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} " + _REBUILT,

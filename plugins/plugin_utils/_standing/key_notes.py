@@ -21,7 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_CERTIFICATE, _REPLACED, _REVOKED = "keyops-certificate/1", "keyops-replacement/1", "keyops-revocation/1"
+_CERTIFICATE = "keyops-certificate/1"
+_REPLACED = "keyops-replacement/1"
+_REVOKED = "keyops-revocation/1"
 #: Digits of key ID and host digest in names, which let a listing select notes without reading them.
 _KEY, _HOST = 24, 16
 _LARGEST = 64 * 1024
@@ -41,7 +43,8 @@ def _name(key_id: str, host: str) -> str:
 
 
 def _select(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
-    keys, own = {key_id[:_KEY] for key_id in key_ids}, notes.hash_host(host)[:_HOST] if host else None
+    keys = {key_id[:_KEY] for key_id in key_ids}
+    own = notes.hash_host(host)[:_HOST] if host else None
     for path in paging.walk_paths(vault, prefix):
         name = path.removeprefix(prefix)
         if name[:_KEY] in keys or name[_KEY : _KEY + _HOST] == own:

@@ -85,10 +85,12 @@ def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
     """Everything that somebody has begun and nobody has completed."""
-    now, done = times.write_time(times.now()), _list_completed(events)
+    now = times.write_time(times.now())
+    done = _list_completed(events)
     requests: list[dict] = []
     decided: list[dict] = []
-    drills, invalid = [], []
+    drills = []
+    invalid = []
     listed = (path for prefix in ("requests/", "decisions/") for path in paging.walk_paths(vault, prefix))
     for path, content in paging.read_each(vault, (path for path in listed if not path.startswith(_LETTERS)), _PAGE):
         prefix, name = path.split("/", 1)
@@ -199,7 +201,8 @@ class _Votes:
         self._roster = roster
         self._approved: set[str] = set()
         self._awaited: set[str] = set()
-        self._needed, self._is_possible = 0, True
+        self._needed = 0
+        self._is_possible = True
 
     def count(self, revisions: Iterable[Record], poll: Poll) -> None:
         """Add a key for which any group of these revisions will do; the one that is closest to a quorum is shown."""

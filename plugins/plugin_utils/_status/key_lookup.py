@@ -39,7 +39,8 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
     """
     wanted = _fold(text)
     digits = _DECORATION.sub("", wanted)
-    matches, known = [], set()
+    matches = []
+    known = set()
     for found in survey.keys.values():
         certificates = describe_certificates(found.key)
         names = {
@@ -95,7 +96,8 @@ def _describe_certificate(der: bytes) -> dict:
 
 def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> dict:
     """The row of one key; its agents are those of the best route. ``alarms`` has reasons by key ID."""
-    key, route = found.key, next(iter(found.routes), None)
+    key = found.key
+    route = next(iter(found.routes), None)
     latest = key.revisions[-1] if key.revisions else None
     return {
         "key_id": key.key_id,

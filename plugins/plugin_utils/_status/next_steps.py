@@ -100,7 +100,8 @@ def _for_former_quorums(status: Mapping, survey: Survey, waiting: Collection[str
 
 def _for_approvals(status: Mapping) -> Iterator[_Step]:
     for row in (row for row in status["requests"] if row["possible"]):
-        request, host = f"keyops_request_id={row['id']}", f"keyops_host={row['host']}"
+        request = f"keyops_request_id={row['id']}"
+        host = f"keyops_host={row['host']}"
         if row["needed"]:
             yield _ask(row, "request"), "agents"
         elif row["drill"]:
@@ -124,7 +125,8 @@ def _ask(row: Mapping, what: str) -> str:
 
 
 def _for_agents(status: Mapping) -> Iterator[_Step]:
-    agents, soon = status["agents"], times.write_time(times.parse(status["time"]) + _RENEWAL)
+    agents = status["agents"]
+    soon = times.write_time(times.parse(status["time"]) + _RENEWAL)
     if status["counts"]["recoverable"] and (
         lost := [row["name"] for row in agents if row["state"] in ("lost", "failed")]
     ):

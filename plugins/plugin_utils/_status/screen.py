@@ -18,8 +18,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanati
 #: A label and its lines.
 Section = tuple[str, list[str]]
 
-_ROWS, _AGENTS, _STEPS, _KEYS, _EVENTS = 4, 12, 6, 20, 20
-_LABEL, _WIDTH = 17, 100
+_ROWS = 4
+_AGENTS = 12
+_STEPS = 6
+_KEYS = 20
+_EVENTS = 20
+_LABEL = 17
+_WIDTH = 100
 _COMMAND = "  ansible-playbook "
 _LONG_ID = re.compile(r"\b([0-9a-f]{8})[0-9a-f]{56}\b")
 _PROOFS = {"proven": "proof {}", "unproven": "proof {} is too old", "failed": "proof FAILED {}", "lost": "LOST"}
@@ -27,7 +32,8 @@ _PROOFS = {"proven": "proof {}", "unproven": "proof {} is too old", "failed": "p
 
 def list_sections(status: Mapping) -> list[Section]:
     """The summary of a vault."""
-    counts, drill = status["counts"], status["drill"]
+    counts = status["counts"]
+    drill = status["drill"]
     keys = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
     for name in ("written_off", "destroyed"):
         if counts.get(name):

@@ -154,7 +154,10 @@ def _describe_agent(agent: Agent, key_count: int) -> dict:
     else:
         state = "lost" if agent.is_lost else "failed"
     return {
-        **{"name": agent.name, "agent_id": agent.agent_id, "groups": list(agent.groups), "state": state},
+        "name": agent.name,
+        "agent_id": agent.agent_id,
+        "groups": list(agent.groups),
+        "state": state,
         "last_proof": agent.proof.created if agent.proof else None,
         "expires": times.write_time(agent.expires),
         "key_count": key_count,
@@ -166,7 +169,9 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[dict]:
     for group in sorted({*received, *activity.unreceipted}):
         states = Counter(found.deposits.get(group) for found in survey.keys.values())
         yield {
-            **{"group": group, "received": received.get(group), "awaiting_receipt": activity.unreceipted.get(group)},
+            "group": group,
+            "received": received.get(group),
+            "awaiting_receipt": activity.unreceipted.get(group),
             "counts": {state: states[state] for state in (CURRENT, OUTDATED, UNUSABLE, ABSENT)},
         }
 

@@ -34,11 +34,13 @@ def run(task: ControllerTask) -> dict:
 
 
 def _prove(task: ControllerTask) -> dict:
-    name, size = task.params["agent"], task.params["sample"]
+    name = task.params["agent"]
+    size = task.params["sample"]
     if size < 1:
         raise OptionError("sample: must be 1 or more")
     sample = _draw(task.vault, name, size)
-    challenges, expected = {}, {}
+    challenges = {}
+    expected = {}
     for agent in sample.agents.values():
         public_key = identity.make_canonical(identity.public_key_of_certificate(agent.encryption_certificate))
         challenges[agent.agent_id], expected[agent.agent_id] = possession.make_challenge(public_key, agent.agent_id)

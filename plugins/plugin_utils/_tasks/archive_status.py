@@ -32,7 +32,9 @@ def run(task: ControllerTask) -> dict:
         OptionError: there are archived keys and no recovery groups, or ``dest`` is another file.
         ObjectNotFound: no key matches ``find``.
     """
-    find, dest, hosts = task.params["find"], task.params["dest"], frozenset([*task.hosts, "localhost"])
+    find = task.params["find"]
+    dest = task.params["dest"]
+    hosts = frozenset([*task.hosts, "localhost"])
     try:
         survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
         if survey.keys and not task.params["recovery_groups"]:

@@ -47,7 +47,8 @@ def run(task: ControllerTask) -> dict:
     Raises:
         OptionError: options that do not belong together.
     """
-    request_id, keys = task.params["request_id"], task.params["keys"]
+    request_id = task.params["request_id"]
+    keys = task.params["keys"]
     if (request_id is None) == (keys is None):
         raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
     if request_id is None:
@@ -119,8 +120,10 @@ def _compare_with_log(vault: Vault, request_id: str, outcome: dict) -> list[str]
 
 def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
     """The digest in the newest event of this request, looked for from the log's end to the event of asking."""
-    high, size = event_log.read_head(vault).number, _FIRST_LOOK
-    sealed, asked = _write_detail(request_id, ""), f"request {request_id}:"
+    high = event_log.read_head(vault).number
+    size = _FIRST_LOOK
+    sealed = _write_detail(request_id, "")
+    asked = f"request {request_id}:"
     while high > 0:
         names = [paths.event(number) for number in range(high, max(0, high - size), -1)]
         objects = vault.read(names)
@@ -130,7 +133,8 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
                 return event.detail[len(sealed) :].partition(",")[0]
             if what == ("request", "success") and event.detail.startswith(asked):
                 return None
-        high, size = high - size, min(2 * size, _LONGEST_LOOK)
+        high = high - size
+        size = min(2 * size, _LONGEST_LOOK)
     return None
 
 

@@ -126,8 +126,11 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
         for agent_id, text in reply.relay["approvals"].items():
             decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode(text))
     return {
-        **{"changed": reply.changed, "decision_id": decision_id, "purpose": decision.purpose},
-        **{"reason": decision.reason, **about.show()},
+        "changed": reply.changed,
+        "decision_id": decision_id,
+        "purpose": decision.purpose,
+        "reason": decision.reason,
+        **about.show(),
         "covered_keys": covered_keys,
         "requester": describe_requester(decision.requester_certificate),
     }
@@ -151,7 +154,8 @@ def _count_former(page: Iterable[Target], sound: Sound, present: Sound) -> Count
     """
     former: Counter[str] = Counter()
     for target in page:
-        names, named = _name_shares(sound[target.key_id]), set(target.sealed_keys)
+        names = _name_shares(sound[target.key_id])
+        named = set(target.sealed_keys)
         if not named <= names.keys():
             raise RecordMismatch(
                 f"key {target.key_id} does not have the shares that the decision lists; ask for a new decision"

@@ -51,7 +51,8 @@ def run(task: ControllerTask) -> dict:
     except FormatError as error:
         raise OptionError(str(error)) from error
     signing_key = read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
-    decision_id, envelope = decision.make_id(), decision.sign(signing_key)
+    decision_id = decision.make_id()
+    envelope = decision.sign(signing_key)
     decision_statement.verify(envelope, decision_id)  # key and certificate belong together
     if not task.check_mode:
         detail = f"decision {decision_id}: {params['reason']}"
@@ -89,7 +90,8 @@ def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
     Raises:
         OptionError: it cannot be about a key that was named.
     """
-    named, owner = task.params["keys"], task.params["key_owner"]
+    named = task.params["keys"]
+    owner = task.params["key_owner"]
     if task.params["purpose"] == "protect" and not named and not owner:
         return _list_open(task.vault), []
     key_ids = sorted(key_history.choose_keys(task.vault, named, owner))
@@ -123,7 +125,8 @@ def _list_open(vault: Vault) -> list[str]:
     Raises:
         ObjectNotFound: there is none that opens so.
     """
-    coverage, shares = layer_coverage.Coverage(vault), NamedShares(vault)
+    coverage = layer_coverage.Coverage(vault)
+    shares = NamedShares(vault)
     lying_open: set[str] = set()
     more: set[str] = set()
     for every, present in current_revisions.walk_present(vault):

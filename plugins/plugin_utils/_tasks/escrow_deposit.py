@@ -54,7 +54,8 @@ _KEYS = 100
 
 def run(task: ControllerTask) -> dict:
     """Write the deposit of one recovery group."""
-    group, dest = task.params["group"], task.params["dest"]
+    group = task.params["group"]
+    dest = task.params["dest"]
     if not os.path.isabs(dest):
         raise OptionError("dest: is not an absolute path")
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")

@@ -82,7 +82,9 @@ def _read_lifts(vault: Vault, key_id: str, freeze_id: str, sound: Sequence[Recor
 def _list_signers(sound: Sequence[Record], poll: Poll) -> list[dict]:
     return [
         {
-            **{"record": revision.number, "group": group.name, "threshold": group.threshold},
+            "record": revision.number,
+            "group": group.name,
+            "threshold": group.threshold,
             "agents": [agent.name for agent in count_votes(group, poll).votes],
         }
         for revision in sound

@@ -85,7 +85,8 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
 
 def _replace_group(task: ControllerTask) -> dict:
     """Put the new group into the place of the old one."""
-    name, options = task.params["group"], task.params["recovery_groups"]
+    name = task.params["group"]
+    options = task.params["recovery_groups"]
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     recipients, warnings = stored_shares.read_recipients(options, groups, None)
     wanted = next((group for group in groups if group.name == name), None)

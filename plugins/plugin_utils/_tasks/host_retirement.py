@@ -38,7 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted 
 
 def run(task: ControllerTask) -> dict:
     """The result of host_retirement."""
-    params, host = task.params, task.params["host"]
+    params = task.params
+    host = task.params["host"]
     check_reason(params["reason"])
     event_log.require_open(task.vault)
     known_heads.require_current(task.vault, [])

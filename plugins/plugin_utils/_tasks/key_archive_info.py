@@ -36,7 +36,9 @@ def run(task: ControllerTask) -> dict:
     Raises:
         OptionError: when a key ID or the limit cannot be.
     """
-    owner, limit, after = task.params["key_owner"], task.params["limit"], task.params["after"]
+    owner = task.params["key_owner"]
+    limit = task.params["limit"]
+    after = task.params["after"]
     if limit is not None and limit < 1:
         raise OptionError("limit: must be 1 or more")
     request = _request(task)
@@ -115,13 +117,16 @@ def _make_row(
     nothing.update(created=None, sealed_key=None, wrapping=None)
     latest = _describe_record(sound[-1]) if sound else {**nothing, "groups": []}
     return {
-        **{"key_id": key_id, "archived": bool(sound), **latest},
+        "key_id": key_id,
+        "archived": bool(sound),
+        **latest,
         "revisions": [_describe_record(item) for item in sound],
         "certificates": [
             archived_certificates.as_pem([certificate]).decode()
             for certificate in archived_certificates.list_of_key(sound, key_id)
         ],
-        **{"frozen": freeze is not None and not freeze.lifted_for, "freeze_reason": freeze.reason if freeze else None},
+        "frozen": freeze is not None and not freeze.lifted_for,
+        "freeze_reason": freeze.reason if freeze else None,
         "freeze_id": freeze.freeze_id if freeze else None,
         "lifted_for": sorted(freeze.lifted_for) if freeze else [],
         "registered_as_signing": signing,

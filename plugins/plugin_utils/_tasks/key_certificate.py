@@ -145,8 +145,11 @@ def _write(task: ControllerTask, plans: Sequence[Plan]) -> list[Plan]:
     handed = [plan.item["certificate"] + HANDED_OVER for plan in judged]
     refused = [
         {
-            **{"path": plan.item["certificate"], "content": plan.refused.pem, "serial": plan.refused.shown["serial"]},
-            **{"order": plan.asked.identify_order(plan.item), "problem": str(plan.refusal)},
+            "path": plan.item["certificate"],
+            "content": plan.refused.pem,
+            "serial": plan.refused.shown["serial"],
+            "order": plan.asked.identify_order(plan.item),
+            "problem": str(plan.refusal),
         }
         for plan in plans
         if plan.refused and plan.asked

@@ -55,7 +55,8 @@ def run(task: ControllerTask) -> dict:
     known_heads.require_current(task.vault, [])
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
-    survey, given = read_survey(task.vault, params["recovery_groups"]), _read_certificate(params["certificate"])
+    survey = read_survey(task.vault, params["recovery_groups"])
+    given = _read_certificate(params["certificate"])
     _refuse_successor(task, given)
     named = {*(check_id(key_id, "key_ids") for key_id in params["key_ids"]), *(each.key_id for each in given)}
     of_host, changed = _isolate_host(task, survey, named) if params["host"] else (set(), False)  # 1, 2
@@ -75,7 +76,10 @@ def run(task: ControllerTask) -> dict:
         "changed": changed or bool(revoked.new),
         "key_ids": sorted(key_ids | unknown),
         "recoverable": sorted(_find_recoverable(survey, key_ids)),
-        **{"fleet": fleet, "to_revoke": revoked.to_revoke, "left": left, "lines": lines},
+        "fleet": fleet,
+        "to_revoke": revoked.to_revoke,
+        "left": left,
+        "lines": lines,
     }
 
 
@@ -128,8 +132,11 @@ def _log(task: ControllerTask, keys: Collection[tuple[str, str]], detail: str) -
 
 def _isolate_host(task: ControllerTask, survey: Survey, named: set[str]) -> tuple[set[str], bool]:
     """The host's keys, and whether its state has changed."""
-    host, reason, vault = task.params["host"], task.params["reason"], task.vault
-    before, keys = host_states.read(vault, host), bans.list_of_host(vault, host)
+    host = task.params["host"]
+    reason = task.params["reason"]
+    vault = task.vault
+    before = host_states.read(vault, host)
+    keys = bans.list_of_host(vault, host)
     if task.params["rebuilt"] and before.state not in (host_states.COMPROMISED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {host} was not reported as compromised; run this without it first")
     if before.state == host_states.REBUILT:
@@ -261,7 +268,8 @@ def _write_report(
     revoked: revocations.Revocations,
     left: list[str],
 ) -> list[str]:
-    host, check_mode = task.params["host"], task.check_mode
+    host = task.params["host"]
+    check_mode = task.check_mode
     in_use = compromise_report.list_copies(searches, key_ids, True)
     notes = key_notes.read_replacements(task.vault, key_ids)
     replaced = [f"{note['host']}:{note['key']} (key {note['key_id'][:16]})" for note in notes]

@@ -162,7 +162,9 @@ def _destroy(task: ControllerTask, decision_id: str, page: list[Target], decisio
             task.vault.destroy([path for path in existing if path.startswith(folder)])
     return [
         {
-            **{"key_id": target.key_id, "key_owner": target.key_owner, "changed": target.key_id in changed},
+            "key_id": target.key_id,
+            "key_owner": target.key_owner,
+            "changed": target.key_id in changed,
             "state": "gone" if target.key_id in walked and target.key_id not in changed else states[target.key_id],
             "missing": decisions.describe_missing(poll, present[target.key_id])
             if states[target.key_id] == "not approved"

@@ -47,7 +47,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 if TYPE_CHECKING:  # few owners have a post-quantum key
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 
-VERSION, LAYERED_VERSION = "keyops-delivery/1", "keyops-delivery/2"
+VERSION = "keyops-delivery/1"
+LAYERED_VERSION = "keyops-delivery/2"
 _SIGNING = signing_register.SIGNING_USAGES
 _UNTOLD = {"dest": str, "format": str, "key_ids": list, "digest": str, "message": str}
 _FACTS = {"dest": str, "format": str, "key_id": str, "usage": str}

@@ -72,7 +72,8 @@ def _lift(task: ControllerTask) -> dict:
     results = []
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
-        present, series = current_revisions.read_present(task.vault, held), decisions.read_holds(task.vault, held)
+        present = current_revisions.read_present(task.vault, held)
+        series = decisions.read_holds(task.vault, held)
         poll = decisions.read_poll(task.vault, decision_id, decision, present)
         for target in (target for target in page if target.key_id in held):
             if len(series[target.key_id]) != target.holds:

@@ -35,7 +35,8 @@ def run(task: ControllerTask) -> dict:
         with task.log.refusals_recorded("archive", []):
             plan = task.call("plan")  # 1
         warnings += plan.raw.get("warnings") or []
-        total, done = sum(len(group["lines"]) for group in plan.relay["groups"]), 0
+        total = sum(len(group["lines"]) for group in plan.relay["groups"])
+        done = 0
         for groups in _make_batches(plan.relay["groups"]):  # 2
             rows, more = _import_batch(task, plan.relay["state"], groups, recovery_groups)
             report.add(rows)
@@ -56,7 +57,8 @@ def _make_batches(groups: list[dict]) -> Iterator[list[dict]]:
     for group in groups:
         if batch and size + len(group["lines"]) > BATCH:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(group)
         size += len(group["lines"])
     yield batch

@@ -115,19 +115,24 @@ def _make_items(task: ControllerTask, request_id: str) -> list[dict]:
 
     The request is verified against its ID, so a vault cannot shorten it; the host compares with its own copy, too.
     """
-    items, into = list(task.params["keys"] or []), task.params["into"]
+    items = list(task.params["keys"] or [])
+    into = task.params["into"]
     if task.params["keys"] is None and into is None:
         raise OptionError("keys: is missing; list the keys and their paths, or set into to a directory for all of them")
     if into is None:
         return items
     with task.log.refusals_recorded("recover", []):
         requested = stored_requests.read_verified(task.vault, request_id).key_ids
-    folder, named = posixpath.normpath(into["folder"]), {item["key_id"] for item in items}
+    folder = posixpath.normpath(into["folder"])
+    named = {item["key_id"] for item in items}
     common = {**{name: into[name] for name in ("passphrase", "mode", "owner", "group")}, "pin": None}
     return items + [
         {
-            **{"key_id": key_id, "key": f"{folder}/{key_id}.key", "certificates_path": f"{folder}/{key_id}.pem"},
-            **{**common, "extractable": False},
+            "key_id": key_id,
+            "key": f"{folder}/{key_id}.key",
+            "certificates_path": f"{folder}/{key_id}.pem",
+            **common,
+            "extractable": False,
         }
         for key_id in requested
         if key_id not in named

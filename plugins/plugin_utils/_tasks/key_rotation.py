@@ -147,9 +147,14 @@ def _predict(row: dict) -> dict:
     """A row of the results from what the host has, before anything is done."""
     changes = row["state"] in ("ready", "switched")
     return {
-        **{"key": row["key"], "state": "switched" if changes else row["state"], "changed": changes},
-        **{"problem": row["problem"], "key_id": row["next_key_id"] or row["key_id"]},
-        **{"old_key_id": None, "old": None, "certificate": None},
+        "key": row["key"],
+        "state": "switched" if changes else row["state"],
+        "changed": changes,
+        "problem": row["problem"],
+        "key_id": row["next_key_id"] or row["key_id"],
+        "old_key_id": None,
+        "old": None,
+        "certificate": None,
     }
 
 

@@ -33,8 +33,10 @@ def run(task: ControllerTask) -> dict:
     problems = [{**asdict(problem), "known": problem.mark in known} for problem in report.problems]
     new = [problem for problem in problems if not problem["known"]]
     result = {
-        **{"changed": False, "valid": not new},
-        **{"head": asdict(report.head), "problems": problems},
+        "changed": False,
+        "valid": not new,
+        "head": asdict(report.head),
+        "problems": problems,
         "events": [_describe_event(event) for event in report.events],
     }
     if new and task.params["fail_on_problems"]:

@@ -42,7 +42,10 @@ def run(task: ControllerTask) -> dict:
         key_id = expected.get(places.normalize(place)) or next(iter(earlier), None)
         results.append(
             {
-                **{"key": place, "state": _name_state(key_id, row), "problem": row["problem"], "key_id": key_id},
+                "key": place,
+                "state": _name_state(key_id, row),
+                "problem": row["problem"],
+                "key_id": key_id,
                 "named": wanted is not None or places.normalize(place) in secrets,
                 "earlier": [archived for archived in earlier if archived != key_id],
             }
@@ -134,8 +137,11 @@ def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -
         return {**nothing, "certificates": []}
     last = sound[-1]
     return {
-        **{"key_owner": last.key_owner, "usage": last.usage, "algorithm": last.algorithm},
-        **{"first_archived": sound[0].created, "last_archived": last.created},
+        "key_owner": last.key_owner,
+        "usage": last.usage,
+        "algorithm": last.algorithm,
+        "first_archived": sound[0].created,
+        "last_archived": last.created,
         "certificates": [
             describe.describe_subject_and_end(readable.read_tolerantly(der, ""))
             for der in archived_certificates.list_of_key(sound, key_id)
@@ -150,7 +156,8 @@ def _find_expected(task: ControllerTask, declared: Collection[str]) -> places.Ex
         ObjectNotFound: the vault does not know ``former_host``.
         OptionError: several former hosts match the key owner.
     """
-    own, former = places.find_expected(task.vault, task.host), task.params["former_host"]
+    own = places.find_expected(task.vault, task.host)
+    former = task.params["former_host"]
     if not former:
         return own or (_find_by_owner(task, declared) if task.params["key_owner"] else {})
     earlier = places.find_expected(task.vault, former)
@@ -186,7 +193,8 @@ def _describe_unknown(task: ControllerTask) -> str | None:
 
 
 def _find_by_owner(task: ControllerTask, declared: Collection[str]) -> places.Expected:
-    owner, known = task.params["key_owner"], _read_owners(task.vault)
+    owner = task.params["key_owner"]
+    known = _read_owners(task.vault)
     if task.host in known:
         return {}
     gone = [host for host, owners in known.items() if owner in owners and host not in task.hosts]

@@ -29,14 +29,16 @@ _RECEIPTS, _PUBLIC_KEYS = 4, 3
 def run(task: ControllerTask) -> dict:
     """The module's result with no more rows than it may have."""
     result = dict(task.call(None, spool=None).raw)
-    bounds, omissions = dict(_list_bounds(task.params)), []
+    bounds = dict(_list_bounds(task.params))
+    omissions = []
     for name, most in bounds.items():
         rows = result.get(name)
         if isinstance(rows, (list, dict)) and len(rows) > most:
             result[name] = dict(islice(rows.items(), most)) if isinstance(rows, dict) else rows[:most]
             omissions.append(f"{len(rows) - most} more rows of {name} were omitted because of search.max_results")
     if omissions:
-        before, searched = result.get("not_looked_at"), result.get("searched")
+        before = result.get("not_looked_at")
+        searched = result.get("searched")
         result["not_looked_at"] = [*omissions, *(before if isinstance(before, list) else ())]
         result["searched"] = {**(searched if isinstance(searched, Mapping) else {}), "complete": False}
     return spool.store(result, bounds) if task.params.get("spool") else result

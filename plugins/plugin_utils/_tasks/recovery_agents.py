@@ -121,7 +121,8 @@ def _read_unfreezing(task: ControllerTask) -> dict[str, Step]:
     steps = (sent.letter.step for sent in mailbox.read_last_round(task.vault))
     found = {step.key_id: step for step in steps if step.name == "unfreeze"}
     if task.params["unfreeze"]:
-        key_id, reason = check_id(task.params["unfreeze"], "unfreeze"), task.params["reason"]
+        key_id = check_id(task.params["unfreeze"], "unfreeze")
+        reason = task.params["reason"]
         check_reason(reason)
         contents = freezes.read_contents(task.vault, [key_id])[key_id]
         if not contents:
@@ -172,14 +173,17 @@ class _Round:
             self._agenda = self._read()
 
     def _take(self, reply: Reply) -> str:
-        to, step, answer = reply.sent.letter.to, reply.sent.letter.step, reply.answer
+        to = reply.sent.letter.to
+        step = reply.sent.letter.step
+        answer = reply.answer
         reason = f" ({answer.outcome}: {answer.reason})" if answer.reason else ""
         if replies.is_duplicate(self._task.vault, reply):
             return f"duplicate; {to.name} has already answered this letter{reason}"
         if (to, step) not in self._agenda.wanted:
             return f"stale; {to.name} is no longer asked to {STEPS[step.name]}{reason}"
         keys = [(key_id, f"agent {to.name}") for key_id in sorted(self._agenda.wanted[to, step].key_ids)]
-        action, outcome = _ACTIONS.get(step.name, step.name), _OUTCOMES[answer.outcome]
+        action = _ACTIONS.get(step.name, step.name)
+        outcome = _OUTCOMES[answer.outcome]
         detail = f"{to.name} ({to.agent_id[:16]}) by letter {answer.letter_id[:12]} {step.subject_id} {answer.reason}"
         self._log(action, outcome, [] if step.name == "prove" else keys, " ".join(detail.split()))
         replies.store(self._task.vault, reply)
@@ -331,7 +335,8 @@ class _Round:
         return letters
 
     def make_result(self, letters: list[dict], outbox: Outbox) -> dict:
-        agenda, check_mode = self._agenda, self._task.check_mode
+        agenda = self._agenda
+        check_mode = self._task.check_mode
         problems = [*self._problems, *agenda.problems]
         awaited = [row for row in letters if not row["optional"]]
         if agenda.old_shares and not (awaited or problems or check_mode):

@@ -64,7 +64,8 @@ class ArchivedKeys:
 
 def run(task: ControllerTask) -> dict:
     """Make a recovery request on the owner's host and put it into the vault."""
-    items, known = task.params["keys"], None
+    items = task.params["keys"]
+    known = None
     warnings: list[str] = []
     if items is None:
         with task.log.refusals_recorded("request", []):
@@ -132,7 +133,8 @@ def choose_keys(
         raise ObjectNotFound(history.explain_unknown(key_owner))
     left_out = [f"key {key_id} is frozen and was not requested: {frozen[key_id]}" for key_id in sorted(frozen)]
     left_out += [f"key {key_id} was destroyed by a decision of its agents" for key_id in sorted(destroyed)]
-    named, more = history.unknown[:_MOST_UNKNOWN], len(history.unknown) - _MOST_UNKNOWN
+    named = history.unknown[:_MOST_UNKNOWN]
+    more = len(history.unknown) - _MOST_UNKNOWN
     left_out += [f"key {key_id} has no valid record, so its owner is unknown" for key_id in named]
     if more > 0:
         left_out.append(f"{more} more keys have no valid record; see key_archive_info")

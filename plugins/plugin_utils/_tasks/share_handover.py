@@ -49,7 +49,8 @@ def _hand_over(task: ControllerTask, successor: Successor) -> dict:
     }
     results: list[dict] = []
     undone: dict[str, str] = {}
-    seen, last = 0, time.monotonic()
+    seen = 0
+    last = time.monotonic()
     for dummy2, present in current_revisions.walk_present(task.vault):
         missing = {
             key_id: wanted

@@ -44,7 +44,8 @@ def run(task: ControllerTask) -> dict:
     coverage = layer_coverage.Coverage(task.vault)
     names = {agent.agent_id: agent.name for group in groups for agent in group.agents}
     added: Counter[str] = Counter()
-    keys, lying_open = 0, 0
+    keys = 0
+    lying_open = 0
     for sound, dummy in current_revisions.walk_present(task.vault):
         added.update(_add_missing(task, sound, recipients))
         lying_open += len(coverage.find_open(sound))

@@ -62,7 +62,9 @@ def _repair(task: ControllerTask) -> dict:
     groups = sorted(set().union(*(pair.groups for pair in pairs)))
     return {
         **key_summary.conclude(results, verb, undone, remedy, task.check_mode),
-        **{"successor": successor.name, "successor_id": successor.agent_id, "recipient_ids": sorted(ids)},
+        "successor": successor.name,
+        "successor_id": successor.agent_id,
+        "recipient_ids": sorted(ids),
         "groups": [
             {"name": name, "threshold": threshold, "agents": list(agents)} for name, threshold, agents in groups
         ],
@@ -107,7 +109,9 @@ class _Pair:
             raise OptionError(
                 "recipient: computes the shares, so cannot also be the successor or the prover; choose another agent"
             )
-        self.successor, self.lost_id, self.recipient_id = successor, lost_id, recipient_id
+        self.successor = successor
+        self.lost_id = lost_id
+        self.recipient_id = recipient_id
         self.groups: set[tuple[str, int, tuple[str, ...]]] = set()
         self.own_id = own_id
         self.awaited: set[str] = set()

@@ -49,7 +49,8 @@ def _take_over(task: ControllerTask) -> dict:
 
 
 def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
-    name, members = task.params["predecessor"], Members(task.vault)
+    name = task.params["predecessor"]
+    members = Members(task.vault)
     leaving = members.resolve("predecessor", name) - {own_id}
     outcomes = [outcome for agent_id in sorted(leaving) if (outcome := _take_from(task, own_id, agent_id))]
     if not outcomes:

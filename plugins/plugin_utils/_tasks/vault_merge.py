@@ -131,7 +131,9 @@ def _merge(task: ControllerTask, copy: Vault) -> dict:
         for agent_id, number in sorted(counted.items(), key=lambda item: (agents[item[0]].name, item[0]))
     ]
     return {
-        **{"changed": bool(new or log or states), "results": results, "rejected": [*strange, *retention.rejected]},
+        "changed": bool(new or log or states),
+        "results": results,
+        "rejected": [*strange, *retention.rejected],
         "summary": key_summary.summarize(copy, states),
         "warnings": list(_list_warnings(copy, task.vault, strange, destroyed, retention)),
     }
@@ -185,7 +187,8 @@ def _find_new(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> tuple[
     known: dict[str, _Known] = {}
     listed = (path for folder in _FOLDERS for path in paging.walk_paths(copy, folder))
     while names := list(islice(listed, _PAGE)):
-        theirs, ours = copy.read(names), vault.read(names)
+        theirs = copy.read(names)
+        ours = vault.read(names)
         for path in (path for path in names if path in theirs and theirs[path] != ours.get(path)):
             series = _name_series(path)
             own = known.get(series) or known.setdefault(series, _read_known(vault, series))

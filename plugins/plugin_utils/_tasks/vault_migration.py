@@ -52,7 +52,8 @@ def run(task: ControllerTask) -> dict:
         VaultStillUsed: when the source was written to after it was closed.
         EventLogError: when the destination's log does not verify as the source's does.
     """
-    source, destination = task.vaults["source"], task.vaults["destination"]
+    source = task.vaults["source"]
+    destination = task.vaults["destination"]
     if source.place == destination.place:
         raise OptionError("destination: it is the same vault as the source; give another one")
     walk = _Walks(source, destination, task.show)
@@ -79,7 +80,9 @@ class _Walks:
 
     def __init__(self, source: Vault, destination: Vault, show: Callable[[str], None]) -> None:
         self._copier = Copier(source, destination, self._tell)
-        self._show, self._doing, self._last = show, "", time.monotonic()
+        self._show = show
+        self._doing = ""
+        self._last = time.monotonic()
 
     def all(self, doing: str, work: Callable[[Copier, str], Count]) -> dict[str, Count]:
         self._doing = doing
@@ -105,7 +108,8 @@ def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
 
 
 def _close(task: ControllerTask, counts: _Counts) -> Head:
-    source, destination = task.vaults["source"], task.vaults["destination"]
+    source = task.vaults["source"]
+    destination = task.vaults["destination"]
     number = sum(count.objects for count in counts.values())
     return event_log.append(
         source,

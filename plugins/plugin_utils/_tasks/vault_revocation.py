@@ -43,7 +43,8 @@ def run(task: ControllerTask) -> dict:
     Raises:
         OptionError: the mount is not a valid name.
     """
-    server, mount = task.vault, task.params["mount"]
+    server = task.vault
+    mount = task.params["mount"]
     if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount):
         raise OptionError("mount: it must consist of letters, digits, '_', '.', '-' and '/'")
     issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))

@@ -81,7 +81,8 @@ def run(task: ControllerTask) -> dict:
         raise OptionError(
             f"secret_id_of: {approle[:100]!r} is not an AppRole; specify a path like auth/approle/role/NAME"
         )
-    rows, diff = [], []
+    rows = []
+    diff = []
     for setting in settings:
         existing = _read(server, setting)
         differing = _list_differing(setting, existing)
@@ -94,8 +95,11 @@ def run(task: ControllerTask) -> dict:
     pages = server_readme.settle(server, task.check_mode) if task.params["readme"] else server_readme.Outcome()
     seconds = _measure_secret_id(server, approle) if approle and not task.check_mode else None
     return {
-        **{"changed": bool(diff or pages.diff), "results": rows + pages.rows, "diff": diff + pages.diff},
-        **{"secret_id_seconds": seconds, "warnings": pages.warnings},
+        "changed": bool(diff or pages.diff),
+        "results": rows + pages.rows,
+        "diff": diff + pages.diff,
+        "secret_id_seconds": seconds,
+        "warnings": pages.warnings,
     }
 
 
@@ -133,7 +137,9 @@ def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] 
 
 
 def _check(item: Mapping[str, Any], mount: str) -> Setting:
-    path, data, secret = item["path"], item["data"], frozenset(item["secret"])
+    path = item["path"]
+    data = item["data"]
+    secret = frozenset(item["secret"])
     if not _PATH.fullmatch(path) or not (path.startswith(_ALLOWED) or path == f"{mount}/config"):
         raise OptionError(
             f"settings: {path[:100]!r} is not allowed; a path must be below one of {', '.join(_ALLOWED)}, or be "

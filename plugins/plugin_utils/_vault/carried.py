@@ -23,7 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _FORMAT = "keyops-carried/1"
 #: Bytes of a file: some hundred keys.
 _LIMIT = 64 * 1024 * 1024
-REQUEST, APPROVAL = ".request", ".approval"
+REQUEST = ".request"
+APPROVAL = ".approval"
 #: Where agents write.
 AGENTS_PREFIXES = ("approvals/", "lifts/")
 
@@ -63,7 +64,8 @@ def open_request(path: object, writable: bool) -> CarriedVault:
             "vault.path (keyops_request_file of the playbook): give the absolute path of the file that was sent to "
             f"you, NAME{REQUEST}"
         )
-    objects, answer = load(path), path[: -len(REQUEST)] + APPROVAL
+    objects = load(path)
+    answer = path[: -len(REQUEST)] + APPROVAL
     approvals = load(answer) if os.path.lexists(answer) else {}
 
     def save(new: dict[str, bytes]) -> None:
@@ -82,7 +84,8 @@ class CarriedVault(Vault):
     place = "request_file in memory"
 
     def __init__(self, objects: dict[str, bytes], on_create: Callable[[dict[str, bytes]], None]) -> None:
-        self._objects, self._on_create = objects, on_create
+        self._objects = objects
+        self._on_create = on_create
         self._last_event = max((path for path in objects if path.startswith("events/")), default="")
 
     def close(self) -> None:

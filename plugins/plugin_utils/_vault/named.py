@@ -59,7 +59,8 @@ class NamedVault(Vault):
     """A vault that knows its option and its place."""
 
     def __init__(self, vault: Vault, name: str, place: str) -> None:
-        self.name, self.place = name, place
+        self.name = name
+        self.place = place
         self._vault = vault
 
     def close(self) -> None:

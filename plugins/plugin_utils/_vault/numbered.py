@@ -25,7 +25,8 @@ _AT_ONCE = 4
 def read(vault: Vault, path_of: PathOf, names: Iterable[str]) -> dict[str, list[bytes]]:
     """Every series from 1 while it goes on, in rounds for all of them at once; an unknown name has an empty list."""
     series: dict[str, list[bytes]] = {name: [] for name in names}
-    going, width = set(series), 1
+    going = set(series)
+    width = 1
     while going:
         asked = {name: [path_of(name, len(series[name]) + step) for step in range(1, width + 1)] for name in going}
         objects = vault.read(path for paths in asked.values() for path in paths)
@@ -83,7 +84,8 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
 
 def _find_first_free(vault: Vault, path_of: PathOf, starts: Mapping[str, int]) -> dict[str, int]:
     free: dict[str, int] = {}
-    going, width = dict(starts), 1
+    going = dict(starts)
+    width = 1
     while going:
         existing = vault.exists(path_of(name, first + step) for name, first in going.items() for step in range(width))
         onward = {}
@@ -93,5 +95,6 @@ def _find_first_free(vault: Vault, path_of: PathOf, starts: Mapping[str, int]) -
                 free[name] = missing[0]
             else:
                 onward[name] = first + width
-        going, width = onward, min(width * 2, 64)
+        going = onward
+        width = min(width * 2, 64)
     return free

@@ -17,7 +17,8 @@ class PredictedVault(Vault):
 
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
         self.place = vault.place
-        self._vault, self._objects = vault, dict(objects)
+        self._vault = vault
+        self._objects = dict(objects)
 
     def close(self) -> None:
         """The vault is closed by who has opened it."""

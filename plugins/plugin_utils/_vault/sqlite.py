@@ -272,7 +272,8 @@ class SqliteVault(Vault):
         """The result of ``work``, which is done again from its start while other processes hold the lock."""
         if os.getpid() != self._process:
             raise VaultError("an open vault cannot be passed to another process; open it there")
-        deadline, pause = time.monotonic() + (patience or PATIENCE), 0.001
+        deadline = time.monotonic() + (patience or PATIENCE)
+        pause = 0.001
         while True:
             try:
                 return work(self._connection)

@@ -29,7 +29,10 @@ def play(world: World) -> None:
     """From the request to the sealed folder, with a kill on the way."""
     contents = {name: _send(world, name) for name in KEYS}
     case = {
-        **{"keyops_host": "host2", "keyops_data_owner": "host1", "keyops_reason": "left", "keyops_data_folder": FOLDER},
+        "keyops_host": "host2",
+        "keyops_data_owner": "host1",
+        "keyops_reason": "left",
+        "keyops_data_folder": FOLDER,
         "keyops_data_sources": [{"src": f"/srv/evidence/{name}.p7m", "dest": f"mail/{name}"} for name in KEYS],
     }
     command = ("keyops.lifecycle.recover_data", "-e", f"@{world.write('case.yml', case)}")

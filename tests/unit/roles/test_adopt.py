@@ -20,8 +20,11 @@ TEMPLATE = "{{ 6 * 7 }}"
 
 def write_inventory(directory: Path, **hosts: dict) -> Path:
     variables = {
-        **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "keyops_strict": True},
-        **{"keyops_audit_paths": [f"{directory}/etc"], "keyops_state_dir": f"{directory}/state"},
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
+        "keyops_strict": True,
+        "keyops_audit_paths": [f"{directory}/etc"],
+        "keyops_state_dir": f"{directory}/state",
         "keyops_vault": {"path": f"{directory}/vault/vault.db"},
     }
     (directory / "inventory.json").write_text(json.dumps({"all": {"vars": variables, "hosts": hosts}}))

@@ -17,7 +17,8 @@ CHECKOUT = Path(__file__).resolve().parents[3]
 def test_a_path_that_no_item_has_is_an_error(tmp_path: Path) -> None:
     hosts = {
         name: {
-            **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable},
+            "ansible_connection": "local",
+            "ansible_python_interpreter": sys.executable,
             "keyops_keys": [{"key": f"/{name}/tls.key", "usage": "authentication", "algorithm": "ec-p256"}, token],
         }
         for name in ("a", "b")

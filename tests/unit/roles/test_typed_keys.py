@@ -21,8 +21,10 @@ def provision(folder: Path, **variables: object) -> tuple[int, str]:
     """Exit status and output."""
     agents = [agent.option() for agent in story.make_scene(folder / "agents").agents]
     common = {
-        **{"ansible_connection": "local", "ansible_python_interpreter": sys.executable},
-        **{"keyops_state_dir": f"{folder}/state", "keyops_vault": {"path": f"{folder}/vault/vault.db"}},
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
+        "keyops_state_dir": f"{folder}/state",
+        "keyops_vault": {"path": f"{folder}/vault/vault.db"},
         "keyops_recovery_groups": [{"name": "office", "agents": agents}],
     }
     (folder / "vault").mkdir()

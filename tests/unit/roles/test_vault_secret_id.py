@@ -14,9 +14,13 @@ import yaml
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 WORDS = {
-    **{0: "never expires", 45: "is valid for 45 seconds", 600: "is valid for 10 minutes"},
-    **{3600: "is valid for 60 minutes", 9000: "is valid for 2.5 hours"},
-    **{86400: "is valid for 24 hours", 7776000: "is valid for 90 days"},
+    0: "never expires",
+    45: "is valid for 45 seconds",
+    600: "is valid for 10 minutes",
+    3600: "is valid for 60 minutes",
+    9000: "is valid for 2.5 hours",
+    86400: "is valid for 24 hours",
+    7776000: "is valid for 90 days",
 }
 
 

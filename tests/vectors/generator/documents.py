@@ -206,8 +206,10 @@ def records() -> Iterator[Vector]:
         encryption, signing = parts.new_key("p256"), parts.new_key("ed25519")
         agents.append(
             {
-                **{"name": f"agent {place}", "agent_id": parts.key_id(encryption)},
-                **{"share": parts.digest(os.urandom(9)), "share_digest": parts.digest(os.urandom(9))},
+                "name": f"agent {place}",
+                "agent_id": parts.key_id(encryption),
+                "share": parts.digest(os.urandom(9)),
+                "share_digest": parts.digest(os.urandom(9)),
                 "encryption_certificate": text(parts.der(parts.certificate(encryption))),
                 "signing_certificate": text(parts.der(parts.certificate(signing))),
             }
@@ -215,10 +217,19 @@ def records() -> Iterator[Vector]:
     key = parts.new_key("p256")
     group = {"name": "admins", "threshold": 2, "kek_id": os.urandom(16).hex(), "agents": agents}
     right = {
-        **{"format": "keyops-record/1", "key_id": parts.key_id(key), "number": 1, "key_owner": "Zoë"},
-        **{"usage": "key_agreement", "algorithm": "ec-p256", "public_key": text(parts.spki(key)), "host": "mail1"},
-        **{"place": "/etc/ssl/private/mail.pem", "created": "2026-01-31T12:00:00Z", "groups": [group]},
-        **{"sealed_key": parts.digest(b""), "certificates": [text(parts.der(parts.certificate(key)))]},
+        "format": "keyops-record/1",
+        "key_id": parts.key_id(key),
+        "number": 1,
+        "key_owner": "Zoë",
+        "usage": "key_agreement",
+        "algorithm": "ec-p256",
+        "public_key": text(parts.spki(key)),
+        "host": "mail1",
+        "place": "/etc/ssl/private/mail.pem",
+        "created": "2026-01-31T12:00:00Z",
+        "groups": [group],
+        "sealed_key": parts.digest(b""),
+        "certificates": [text(parts.der(parts.certificate(key)))],
     }
     wrong = {
         "other-key-id": (("key_id",), parts.digest(b"another")),
@@ -260,8 +271,15 @@ def token_records() -> Iterator[Vector]:
 
 def events() -> Iterator[Vector]:
     right = {
-        **{"format": "keyops-event/1", "number": 2, "previous": parts.digest(b"first"), "time": "2026-01-31T12:00:00Z"},
-        **{"actor": "ops", "host": "mail1", "action": "archive", "outcome": "success", "detail": ""},
+        "format": "keyops-event/1",
+        "number": 2,
+        "previous": parts.digest(b"first"),
+        "time": "2026-01-31T12:00:00Z",
+        "actor": "ops",
+        "host": "mail1",
+        "action": "archive",
+        "outcome": "success",
+        "detail": "",
         "keys": [{"key_id": parts.digest(b"key"), "detail": ""}, {"key_id": "", "detail": "not readable"}],
     }
     wrong = {
@@ -277,8 +295,12 @@ def events() -> Iterator[Vector]:
 
 def receipts() -> Iterator[Vector]:
     right = {
-        **{"format": "keyops-receipt/1", "key_id": parts.digest(b"key"), "usage": "key_transport"},
-        **{"sealed_key": parts.digest(b"sealed"), "log_number": 1, "log_digest": parts.digest(b"event")},
+        "format": "keyops-receipt/1",
+        "key_id": parts.digest(b"key"),
+        "usage": "key_transport",
+        "sealed_key": parts.digest(b"sealed"),
+        "log_number": 1,
+        "log_digest": parts.digest(b"event"),
     }
     wrong = {
         "sealed-key-short": (("sealed_key",), "00"),
@@ -337,11 +359,12 @@ def key_files() -> Iterator[Vector]:
 
 
 FORMATS = {
-    **{"canonical-json": canonical_json, "share-text": share_texts, "record": records, "event": events},
-    **{
-        "receipt": receipts,
-        "key-file": key_files,
-        "token-share-text": token_share_texts,
-        "token-record": token_records,
-    },
+    "canonical-json": canonical_json,
+    "share-text": share_texts,
+    "record": records,
+    "event": events,
+    "receipt": receipts,
+    "key-file": key_files,
+    "token-share-text": token_share_texts,
+    "token-record": token_records,
 }

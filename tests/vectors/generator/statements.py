@@ -88,13 +88,14 @@ def envelopes() -> Iterator[Vector]:
 def requests() -> Iterator[Vector]:
     key_ids = sorted(parts.digest(os.urandom(9)) for dummy in range(2))
     right = {
-        **{"format": "keyops-request/1", "nonce": os.urandom(16).hex(), "key_ids": key_ids, "key_owner": "Zoë"},
-        **{
-            "host": "mail2",
-            "reason": "disk lost",
-            "created": "2026-01-31T12:00:00Z",
-            "expires": "2026-02-01T12:00:00Z",
-        },
+        "format": "keyops-request/1",
+        "nonce": os.urandom(16).hex(),
+        "key_ids": key_ids,
+        "key_owner": "Zoë",
+        "host": "mail2",
+        "reason": "disk lost",
+        "created": "2026-01-31T12:00:00Z",
+        "expires": "2026-02-01T12:00:00Z",
         "one_time_key": text(parts.spki(parts.new_key("p384"))),
         "requester_certificate": text(parts.der(parts.certificate(parts.new_key("p256")))),
     }
@@ -114,8 +115,12 @@ def requests() -> Iterator[Vector]:
 def approvals() -> Iterator[Vector]:
     ids = [parts.digest(os.urandom(9)) for dummy in range(5)]
     right = {
-        **{"format": "keyops-approval/1", "request_id": ids[0], "key_id": ids[1], "agent_id": ids[2]},
-        **{"created": "2026-01-31T12:00:00Z", "log_head": {"number": 7, "digest": ids[3]}},
+        "format": "keyops-approval/1",
+        "request_id": ids[0],
+        "key_id": ids[1],
+        "agent_id": ids[2],
+        "created": "2026-01-31T12:00:00Z",
+        "log_head": {"number": 7, "digest": ids[3]},
         "shares": [{"group": "admins", "sealed_key": ids[4], "message": text(b"message")}],
     }
     wrong = {
@@ -134,8 +139,12 @@ def approvals() -> Iterator[Vector]:
 def lifts() -> Iterator[Vector]:
     ids = [parts.digest(os.urandom(9)) for dummy in range(4)]
     right = {
-        **{"format": "keyops-lift/1", "key_id": ids[0], "freeze_id": ids[1], "agent_id": ids[2]},
-        **{"reason": "issued for a test, ticket 4711", "created": "2026-01-31T12:00:00Z"},
+        "format": "keyops-lift/1",
+        "key_id": ids[0],
+        "freeze_id": ids[1],
+        "agent_id": ids[2],
+        "reason": "issued for a test, ticket 4711",
+        "created": "2026-01-31T12:00:00Z",
         "log_head": {"number": 7, "digest": ids[3]},
     }
     wrong = {
@@ -220,7 +229,12 @@ def layered_approvals() -> Iterator[Vector]:
 
 
 FORMATS = {
-    **{"layered-request": layered_requests, "layered-approval": layered_approvals},
-    **{"dsse": envelopes, "request": requests, "approval": approvals, "lift": lifts},
-    **{"token-request": token_requests, "token-approval": token_approvals},
+    "layered-request": layered_requests,
+    "layered-approval": layered_approvals,
+    "dsse": envelopes,
+    "request": requests,
+    "approval": approvals,
+    "lift": lifts,
+    "token-request": token_requests,
+    "token-approval": token_approvals,
 }

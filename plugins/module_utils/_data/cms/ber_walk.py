@@ -129,7 +129,9 @@ def read_header(data: Any, place: int, end: int, most: int | None = None) -> tup
     """Tag, place of the content, and its end (None: at an end mark), which lies in the data, or before ``most``."""
     if end < place + 2:
         raise DataDamaged("the message is truncated")
-    tag, size, start = data[place], data[place + 1], place + 2
+    tag = data[place]
+    size = data[place + 1]
+    start = place + 2
     if tag & 0x1F == 0x1F:
         raise DataDamaged("the message has an invalid tag")
     if size < 0x80:
@@ -151,7 +153,8 @@ def read_header(data: Any, place: int, end: int, most: int | None = None) -> tup
 
 def _find_end_mark(data: Any, place: int, end: int) -> int:
     """Where the end mark is of the element without a length whose content begins at the place."""
-    depth, steps = 1, 0
+    depth = 1
+    steps = 0
     while True:
         steps += 1
         if steps == _SPENT_AT_ONCE:

@@ -141,7 +141,8 @@ class _Stream:
     def __init__(self, cipher: ContentCipher, key: bytes, tag: bytes, bound: bytes) -> None:
         self._block = 0 if cipher.authenticated else _BLOCK.get(cipher.kind, 8)
         # The last bytes are held back: a padding, or the tag of a message that has it at the end of its content.
-        self._tag, self._held = tag, b""
+        self._tag = tag
+        self._held = b""
         self._kept = self._block or (0 if tag else 16)
         if cipher.authenticated:
             self._decryptor: Any = Cipher(algorithms.AES(key), modes.GCM(cipher.start, min_tag_length=12)).decryptor()

@@ -103,7 +103,9 @@ class Decryptor:
         Raises:
             OptionError: a certificate cannot be read, or is another key's.
         """
-        self.name, self.private_key, self.certificates = name, private_key, tuple(certificates)
+        self.name = name
+        self.private_key = private_key
+        self.certificates = tuple(certificates)
         self.on_token = bool(getattr(private_key, "on_token", False))
         spki = _encode_public_key(private_key.public_key())
         self.key_id = hashlib.sha256(spki).hexdigest()

@@ -73,7 +73,8 @@ class Attempt:
     """
 
     def __init__(self, envelope: Envelope, read_as: Callable[[bytes, bytes], Any] | None) -> None:
-        self._envelope, self._read_as = envelope, read_as
+        self._envelope = envelope
+        self._read_as = read_as
         self._size = sum(len(piece) for piece in envelope.pieces)
         self._best: Opened | None = None
         self._rank = (False, 0)
@@ -126,7 +127,8 @@ class Attempt:
         made = self._read_as(content, envelope.content_type) if self._read_as else None
         rank = (came_out, self._size - len(content))
         if self._best is None or rank > self._rank:
-            self._best, self._rank = Opened(content, envelope.content_type, key, made), rank
+            self._best = Opened(content, envelope.content_type, key, made)
+            self._rank = rank
 
     def result(self) -> Opened:
         """The content.

@@ -32,7 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_HEAD, _CHUNK = 8 << 20, 4 << 20
+_HEAD = 8 << 20
+_CHUNK = 4 << 20
 _MOST_TRIES = 4
 _END = b"\x00\x00"
 _LONGEST_HEADER = 10
@@ -46,7 +47,8 @@ class LargeMessage:
         Raises:
             DataDamaged, DataUnsupported, DataTooLarge, NotEncrypted: as ``messages.decrypt``.
         """
-        self._file, self._size = file, size
+        self._file = file
+        self._size = size
         self._head = os.pread(file, _HEAD, 0)
         try:
             self._read()
@@ -106,10 +108,12 @@ class LargeMessage:
 
     def _walk_strings(self, place: int, stop: int | None) -> Iterator[bytes]:
         """The octet strings that a content consists of, read many at once."""
-        buffer, base = b"", place
+        buffer = b""
+        base = place
         while stop is None or place < stop:
             if len(buffer) - (place - base) < _LONGEST_HEADER:
-                buffer, base = self._pread_up_to(place, _CHUNK), place
+                buffer = self._pread_up_to(place, _CHUNK)
+                base = place
             begin = place - base
             if stop is None and buffer[begin : begin + 2] == _END:
                 place += 2
@@ -122,7 +126,8 @@ class LargeMessage:
             else:
                 for part in range(base + start, base + end, _CHUNK):
                     yield self._pread(part, min(_CHUNK, base + end - part))
-                buffer, base = b"", base + end
+                buffer = b""
+                base = base + end
                 place = base
                 continue
             place = base + end

@@ -241,7 +241,9 @@ def _read_envelope(data: Any, content: tuple[int, int, int, int], authenticated:
         parts.pop(0)
     if len(parts) < 2 or parts[0][0] != der.SET or parts[1][0] != der.SEQUENCE:
         raise DataDamaged("it is not an encrypted message")
-    recipient_infos, encrypted, rest = parts[0], parts[1], parts[2:]
+    recipient_infos = parts[0]
+    encrypted = parts[1]
+    rest = parts[2:]
     keys, passed_over = recipients.read(data, recipient_infos)
     kind, cipher, pieces = _read_encrypted_content(data, encrypted)
     if authenticated and not cipher.authenticated:
@@ -255,7 +257,8 @@ def _read_envelope(data: Any, content: tuple[int, int, int, int], authenticated:
 
 def _split_tag(pieces: Sequence[Any]) -> tuple[Sequence[Any], bytes]:
     """The ciphertext, and the tag in its last 16 bytes, whatever size the parameters name."""
-    left, tag = list(pieces), b""
+    left = list(pieces)
+    tag = b""
     while left and len(tag) < _TAG_SIZE:
         last = left.pop()
         begin = max(0, len(last) - _TAG_SIZE + len(tag))

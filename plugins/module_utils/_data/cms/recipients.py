@@ -24,8 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_RSA, _OAEP = der.oid("1.2.840.113549.1.1.1"), der.oid("1.2.840.113549.1.1.7")
-_MGF1, _P_SPECIFIED = der.oid("1.2.840.113549.1.1.8"), der.oid("1.2.840.113549.1.1.9")
+_RSA = der.oid("1.2.840.113549.1.1.1")
+_OAEP = der.oid("1.2.840.113549.1.1.7")
+_MGF1 = der.oid("1.2.840.113549.1.1.8")
+_P_SPECIFIED = der.oid("1.2.840.113549.1.1.9")
 _HASHES = {
     der.oid("1.3.14.3.2.26"): "sha1",
     **{
@@ -71,7 +73,8 @@ def as_der(part: bytes) -> der.Element:
 
 def walk_with_starts(data: Any, start: int, stop: int) -> Any:
     """Children with the place at which each begins: tag, begin of content, end of content, behind, begin."""
-    place, count = start, 0
+    place = start
+    count = 0
     while place < stop:
         count += 1
         if count > _MOST_PARTS:
@@ -150,7 +153,9 @@ def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
     chosen: dict[int, der.Element] = {}
     if parameters and parameters[0].tag == der.SEQUENCE:
         chosen = {parameter.tag: parameter.children()[0] for parameter in parameters[0].children()}
-    hash_name, mask_name, label = "sha1", "sha1", b""
+    hash_name = "sha1"
+    mask_name = "sha1"
+    label = b""
     if 0xA0 in chosen:
         hash_name = read_hash(chosen[0xA0])
     if 0xA1 in chosen:

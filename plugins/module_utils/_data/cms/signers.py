@@ -33,7 +33,8 @@ except ImportError as error:
 
 _MESSAGE_DIGEST = der.oid("1.2.840.113549.1.9.4")
 _PSS = der.oid("1.2.840.113549.1.1.10")
-_NOT_FITTING, _NOT_CHECKED = "the signature does not verify", "the signature was not checked"
+_NOT_FITTING = "the signature does not verify"
+_NOT_CHECKED = "the signature was not checked"
 
 
 def name_signers(message: Any, content: bytes) -> list[str]:
@@ -91,14 +92,17 @@ def _is_named(named: der.Element, certificate: Any) -> bool:
 def _find_problem(fields: list[der.Element], public_key: Any, content: bytes) -> str:
     """What is wrong with a signature; empty when it fits."""
     name = recipients.read_hash(fields[2])
-    signed, rest = content, fields[3:]
+    signed = content
+    rest = fields[3:]
     if rest[0].tag == 0xA0:
         attributes = {attribute.children()[0].whole: attribute.children()[1] for attribute in rest[0].children()}
         digest = attributes[_MESSAGE_DIGEST].children()[0].body
         if not hmac.compare_digest(digest, hashlib.new(name, content).digest()):
             return _NOT_FITTING
-        signed, rest = der.write(der.SET, rest[0].body), rest[1:]
-    method, signature = rest[0].children(), rest[1].body
+        signed = der.write(der.SET, rest[0].body)
+        rest = rest[1:]
+    method = rest[0].children()
+    signature = rest[1].body
     algorithm = getattr(hashes, name.upper())()
     try:
         if isinstance(public_key, rsa.RSAPublicKey):

@@ -128,7 +128,8 @@ def require_no_windows(descriptor: int, path: str) -> None:
 
 def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -> Found | None:
     """The partition as a volume, or as what stays encrypted; None: it has another file system."""
-    name, start = f"partition-{partition.number}", partition.start
+    name = f"partition-{partition.number}"
+    start = partition.start
     size = max(0, min(partition.size, disk_size - start))
     begin = read(start, 512)
     if is_ntfs(begin) or any(is_ntfs(read(start + partition.size - sector, 512)) for sector in (512, 4096)):

@@ -53,7 +53,8 @@ def decrypt(file_key: FileKey, data: bytes, place: int) -> bytearray:
 
 def _begin_sectors_anew(chained: bytes, data: bytes, place: int, start: tuple[int, ...]) -> bytearray:
     """The content, from what comes of it when all of the data is one chain that begins with zeros."""
-    content, size = bytearray(chained), 8 * len(start)
+    content = bytearray(chained)
+    size = 8 * len(start)
     for number, first in enumerate(start):
         numbers = array("Q", range(first + place, first + place + len(data), SECTOR))
         if sys.byteorder == "big":

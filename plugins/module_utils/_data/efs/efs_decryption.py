@@ -42,7 +42,9 @@ class Writer:
             made: what earlier runs made.
             check_mode: nothing gets a name.
         """
-        self._volume, self._made, self._check_mode = volume, made, check_mode
+        self._volume = volume
+        self._made = made
+        self._check_mode = check_mode
         self._cleanup = contextlib.ExitStack()
         self._folder: tuple[str, int] | None = None
         self._folder_cleanup = self._cleanup.enter_context(contextlib.ExitStack())
@@ -161,4 +163,5 @@ def _write(to: int, content: bytes | bytearray, place: int) -> None:
     left = memoryview(content)
     while left:
         count = os.pwrite(to, left, place)
-        left, place = left[count:], place + count
+        left = left[count:]
+        place = place + count

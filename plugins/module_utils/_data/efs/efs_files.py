@@ -41,7 +41,8 @@ _NAME = "$EFS"
 _TRACE = _NAME[:3].encode("utf-16-le")
 _LONGEST_PART = 255
 _LONGEST_PATH = 3072
-_MOST_NAMED, _LONGEST_NAME = 5, 200
+_MOST_NAMED = 5
+_LONGEST_NAME = 200
 #: Bytes of holes in all files, beyond which an image must be crafted: and for each byte of it.
 _MOST_HOLES, _HOLES_EACH = 1 << 34, 16
 #: How often all files together may have the image's bytes: a few damaged ones that claim all of it hide no other.
@@ -156,7 +157,8 @@ class Room:
     """What the files of an image may take together, whatever its tables say: what is in the image, and few holes."""
 
     def __init__(self, image_size: int) -> None:
-        self._mapped, self._holes = _MAPPED_EACH * image_size, _MOST_HOLES + _HOLES_EACH * image_size
+        self._mapped = _MAPPED_EACH * image_size
+        self._holes = _MOST_HOLES + _HOLES_EACH * image_size
 
     def problem(self, volume: Volume, file: EncryptedFile) -> str:
         """Why the next file, which is in this volume, may not be written; empty when it may."""

@@ -27,11 +27,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 
 #: Windows keeps it below 256 KiB.
 LONGEST = 1 << 18
-USER, AGENT = "user", "data recovery agent"
+USER = "user"
+AGENT = "data recovery agent"
 _HEADER = 84
 _NEWEST_VERSION = 3
 _MOST_ENTRIES = 1000
-_THUMBPRINT_KIND, _THUMBPRINT_SIZE = 3, 20
+_THUMBPRINT_KIND = 3
+_THUMBPRINT_SIZE = 20
 #: CryptoAPI's number: name, bytes of the key.
 _CIPHERS = {0x6603: ("3DES", 24), 0x6604: ("DESX", 16), 0x6610: ("AES-256", 32)}
 #: Windows writes none of these (MS-EFSR 2.2.2.1).
@@ -103,7 +105,8 @@ def _list(content: bytes, place: int, role: str) -> list[Holder]:
     (count,) = _unpack("<I", content, place)
     if place < _HEADER or count > _MOST_ENTRIES:
         raise DataDamaged("its EFS metadata is damaged")
-    entries, place = [], place + 4
+    entries = []
+    place = place + 4
     for dummy in range(count):
         (size,) = _unpack("<I", content, place)
         if not 20 <= size <= len(content) - place:

@@ -38,7 +38,8 @@ class Made:
         Raises:
             FileError: the state folder cannot be used.
         """
-        self._image, self._descriptor = image or {}, -1
+        self._image = image or {}
+        self._descriptor = -1
         self._known: dict[str, tuple[dict, dict]] = {}
         if path is None:
             return

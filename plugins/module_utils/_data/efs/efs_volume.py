@@ -168,7 +168,10 @@ class _Recovery:
     """The work on the files of one volume, in a process that was forked after everything was opened."""
 
     def __init__(self, image: _Image, volume: ntfs_volume.Volume, name: str, writer: efs_decryption.Writer) -> None:
-        self._image, self._volume, self._name, self._writer = image, volume, name, writer
+        self._image = image
+        self._volume = volume
+        self._name = name
+        self._writer = writer
         self._dest = os.path.join(image.dest, name) if name else image.dest
 
     def batches(self) -> Iterator[list[_Task]]:
@@ -179,9 +182,11 @@ class _Recovery:
             for index, file in enumerate(streams):
                 if not self._image.wanted.has(file, self._name):
                     continue
-                place, problem = "", ""
+                place = ""
+                problem = ""
                 if isinstance(file, EncryptedFile):
-                    place, problem = efs_files.choose_relative_path(file), self._image.room.problem(self._volume, file)
+                    place = efs_files.choose_relative_path(file)
+                    problem = self._image.room.problem(self._volume, file)
                     # A volume may be crafted, or have names that differ only in what was replaced.
                     place += f".record-{file.number}" + f"-{index}" * bool(index) if place in taken else ""
                     taken.add(place)
@@ -194,11 +199,13 @@ class _Recovery:
 
     def files(self, batch: list[_Task]) -> list[Outcome]:
         """Decrypt some files."""
-        number, streams = -1, []
+        number = -1
+        streams = []
         outcomes = []
         for task in batch:
             if task.number != number:
-                number, streams = task.number, efs_files.read(self._volume, task.number)
+                number = task.number
+                streams = efs_files.read(self._volume, task.number)
             if task.index >= len(streams):
                 raise FileError("the volume changed while it was read; stop what writes to it and run again")
             outcomes.append(self._decrypt_file(streams[task.index], task))
@@ -206,7 +213,8 @@ class _Recovery:
 
     def _decrypt_file(self, file: EncryptedFile | Unreadable, task: _Task) -> Outcome:
         """One file; what stands in the way becomes its reason."""
-        path, name = os.path.join(self._dest, task.place), f"{self._name}/" * bool(self._name) + file.name
+        path = os.path.join(self._dest, task.place)
+        name = f"{self._name}/" * bool(self._name) + file.name
         try:
             if isinstance(file, Unreadable):
                 raise file.error

@@ -20,7 +20,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 STANDARD_INFORMATION, ATTRIBUTE_LIST, FILE_NAME, DATA, LOGGED_STREAM = 0x10, 0x20, 0x30, 0x80, 0x100
 #: Flags of an attribute.
 COMPRESSED, ENCRYPTED = 0x00FF, 0x4000
-_IN_USE, _FOLDER = 1, 2
+_IN_USE = 1
+_FOLDER = 2
 #: The part of a reference that is the number of a record; the rest counts how often it was used.
 NUMBER = (1 << 48) - 1
 _BLOCK = 512
@@ -156,7 +157,8 @@ def read_pieces(record: bytes) -> list[Piece]:
         FormatError: the record is damaged.
     """
     attributes = []
-    place, end = struct.unpack_from("<H", record, 0x14)[0], len(record)
+    place = struct.unpack_from("<H", record, 0x14)[0]
+    end = len(record)
     while place + 16 <= end:
         kind, length = struct.unpack_from("<II", record, place)
         if kind == _END:
@@ -187,9 +189,11 @@ def _read_piece(kind: int, raw: bytes) -> Piece:
 
 
 def _read_runs(raw: bytes) -> Iterator[Run]:
-    place, start = 0, 0
+    place = 0
+    start = 0
     while place < len(raw) and raw[place]:
-        count_size, start_size = raw[place] & 15, raw[place] >> 4
+        count_size = raw[place] & 15
+        start_size = raw[place] >> 4
         middle = place + 1 + count_size
         after = middle + start_size
         count = int.from_bytes(raw[place + 1 : middle], "little")
@@ -214,7 +218,8 @@ def join(all_pieces: Iterable[Piece]) -> tuple[Attribute, ...]:
 
 
 def _join_attribute(group: list[Piece]) -> Attribute:
-    start, reached = group[0], 0
+    start = group[0]
+    reached = 0
     runs: list[Run] = []
     if start.first:
         raise FormatError(_DAMAGED)

@@ -54,7 +54,9 @@ class Volume:
         Raises:
             FormatError: it is no NTFS volume.
         """
-        self._file, self._start, self.available = descriptor, start, size
+        self._file = descriptor
+        self._start = start
+        self.available = size
         boot = self._read_boot()
         sector, per_cluster = struct.unpack_from("<HB", boot, 0x0B)
         sectors, table = struct.unpack_from("<QQ", boot, 0x28)

@@ -25,8 +25,11 @@ _SECTORS = (512, 4096)
 #: What must be read of a disk's begin to recognise it.
 LONGEST_BEGIN = _SECTORS[-1] + 8
 _MARK = b"\x55\xaa"
-_ENTRIES_AT, _ENTRY, _MARK_AT = 446, 16, 510
-_EXTENDED, _PROTECTIVE = (0x05, 0x0F, 0x85), 0xEE
+_ENTRIES_AT = 446
+_ENTRY = 16
+_MARK_AT = 510
+_EXTENDED = (0x05, 0x0F, 0x85)
+_PROTECTIVE = 0xEE
 _GPT = b"EFI PART"
 #: As many as Windows takes (GPT). Each may have a volume, which costs some time however small it is.
 _MOST = 128

@@ -26,7 +26,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
-TNEF, OUTLOOK, OUTLOOK_FOLDER, RIGHTS_MANAGED, DOVECOT, OPENPGP = "tnef", "msg", "pst", "rpmsg", "dbox", "pgp"
+TNEF = "tnef"
+OUTLOOK = "msg"
+OUTLOOK_FOLDER = "pst"
+RIGHTS_MANAGED = "rpmsg"
+DOVECOT = "dbox"
+OPENPGP = "pgp"
 ARCHIVE = "zip"
 _BEGINNINGS = {
     b"\x78\x9f\x3e\x22": TNEF,
@@ -59,7 +64,8 @@ _OTHERS = {
     DOVECOT: "it is in Dovecot's dbox format, which is unsupported: convert the mailbox with doveadm backup -u USER "
     "maildir:/a/new/folder:LAYOUT=fs and use that Maildir as the source",
 }
-_CLASS, _DATA = 0x00078008, 0x0006800F
+_CLASS = 0x00078008
+_DATA = 0x0006800F
 #: Seconds for one message.
 _PATIENCE = 120
 

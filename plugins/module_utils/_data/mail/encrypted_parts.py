@@ -18,7 +18,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encr
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mime
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported
 
-MESSAGE, MAIL, LATE_HEADER, CONTAINER = "message", "mail", "late header", "container"
+MESSAGE = "message"
+MAIL = "mail"
+LATE_HEADER = "late header"
+CONTAINER = "container"
 _MAILS = (b"message/rfc822", b"message/global", b"message/news")
 _PKCS7 = (b"application/pkcs7-mime", b"application/x-pkcs7-mime")
 #: Of these only an encrypted content counts: a detached signature, and what else stands for itself.

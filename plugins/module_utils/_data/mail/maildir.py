@@ -186,7 +186,8 @@ def _set_time(job: _Job, mail: Mail, place: str) -> None:
 def _copy_large(job: _Job, mail: Mail) -> tuple[Item, bool, int]:
     """A mail that is too large to be looked at, copied."""
     places = job.earlier.places_of(mail.base, mail.path)
-    path, whole = os.path.join(job.dest, mail.path), streamed_output.Nowhere()
+    path = os.path.join(job.dest, mail.path)
+    whole = streamed_output.Nowhere()
     try:
         with streamed_output.opened(os.path.join(job.src, mail.path)) as file:
             item = describe_large(mail.path, LARGEST, encrypted_marks.count_in_file(file, 0, mail.size) > 0)

@@ -105,7 +105,8 @@ def quote(content: bytes) -> bytes:
 
 def find_places(file: int, size: int) -> Iterator[Place]:
     """The mails of an open mailbox."""
-    number, begin = 0, 0
+    number = 0
+    begin = 0
     match = _IN_FRONT.match(os.pread(file, _LONGEST, 0))
     first = match.end() if match else 0
     for offset in _find_beginnings(file, size):
@@ -136,7 +137,8 @@ def _find_beginnings(file: int, size: int) -> Iterator[int]:
             begin = data.find(_FROM, begin + 1, limit)
         # One byte more shows whether a line begins there.
         cut = max(0, limit - len(_FROM))
-        kept, base = data[cut:], base + cut
+        kept = data[cut:]
+        base = base + cut
 
 
 def _recover_mail(file: int, place: Place, keys: Sequence[Decryptor]) -> _Done:

@@ -62,7 +62,8 @@ def _find_rest(body: bytes, size: int) -> bytes:
     length = len(body) - body.count(b"\n") - body.count(b"\r")
     if length == digits + -digits % 4:  # nothing but the message, as nearly always
         return b""
-    place, others = 0, list[bytes]()
+    place = 0
+    others = list[bytes]()
     while digits > 0 and place < len(body):
         match = _LINE.match(body, place)
         line = match[0] if match else b""

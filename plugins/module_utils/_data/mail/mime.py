@@ -147,7 +147,8 @@ def find_epilogue(data: bytes, start: int, end: int, boundary: bytes) -> int:
 
 def find_parts(data: bytes, start: int, end: int, boundary: bytes) -> Iterator[tuple[int, int]]:
     """Where each part of a multipart body begins and ends (RFC 2046 section 5.1.1)."""
-    mark, begin = b"--" + boundary, -1
+    mark = b"--" + boundary
+    begin = -1
     for place, after, last in _find_delimiters(data, start, end, mark):
         if begin >= 0:
             yield begin, max(begin, _step_before_line_end(data, begin, place))

@@ -47,7 +47,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
 )
 
-_DEEPEST, _MOST_PARTS, _MOST_LAYERS = 24, 10_000, 8
+_DEEPEST = 24
+_MOST_PARTS = 10_000
+_MOST_LAYERS = 8
 _MOST_DECRYPTED = 512 << 20
 #: What is made of parts is decoded and walked again: as often as mails are nested, and not 2^depth times.
 _MOST_DECODED, _MOST_TIMES = 256 << 20, 16
@@ -102,7 +104,8 @@ def recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], byt
             mail = plain
     output = data if mail.content is None else mail.content
     if not mail.errors and (leftover := encrypted_marks.find_leftovers(output)):
-        mail.status, mail.errors = FAILED, (plain.errors if plain is not None else ()) or (leftover,)
+        mail.status = FAILED
+        mail.errors = (plain.errors if plain is not None else ()) or (leftover,)
     return mail
 
 
@@ -122,7 +125,8 @@ def _recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], by
     except DataError as error:
         work.errors.append(error)
     mail.errors = tuple(work.errors)
-    mail.key_ids, mail.signers = tuple(dict.fromkeys(work.key_ids)), tuple(dict.fromkeys(work.signers))
+    mail.key_ids = tuple(dict.fromkeys(work.key_ids))
+    mail.signers = tuple(dict.fromkeys(work.signers))
     if work.errors:
         mail.status = FAILED
     elif mail.content is not None:
@@ -196,7 +200,8 @@ class _Work:
         if part.entity.kind == b"multipart/encrypted":
             containers.refuse(containers.OPENPGP)  # nothing else is sent so
         boundary = mime.boundary_of(part.data, part.end, part.entity)
-        pieces, copied = [], part.start
+        pieces = []
+        copied = part.start
         for start, end in mime.find_parts(part.data, part.entity.body, part.end, boundary) if boundary else ():
             result = self.decrypt(part.within(start, end))
             if result is not None and part.entity.kind == b"multipart/signed":
@@ -271,7 +276,8 @@ class _Work:
         if is_whole and mime.describes(mime.read(plain), plain):
             result = self.decrypt(_Part(plain, 0, len(plain), mime.read(plain), part.depth + 1))
             if result is not None:
-                packed, encoding = compression.compress(kind, result), mime.encoding_of(part.entity)
+                packed = compression.compress(kind, result)
+                encoding = mime.encoding_of(part.entity)
                 return part.header + (mime.encode(packed, encoding, b"\n") if encoding in _ENCODED else packed)
         if encrypted_marks.count_encrypted(plain):
             raise DataUnsupported(

@@ -44,7 +44,8 @@ _LAYOUTS = {
 }
 _HEADER = 564
 _COMPRESSED = 36
-_AS_IT_IS, _PERMUTED = 0, 1
+_AS_IT_IS = 0
+_PERMUTED = 1
 #: What each byte stands for in a file that is written so ([MS-PST] section 5.1); it hides nothing from anybody.
 PLAIN = bytes.fromhex(
     "47f1b4e60b6a7248854e9eebe2f89453e0bba002e85a09abdbe3bac67cc310dd39059630f53760828cc9134a6b1df3fb8f2697ca"
@@ -83,7 +84,9 @@ def count_encrypted(file: int, size: int) -> int:
 
 def _read_pieces(file: int, size: int, layout: _Layout, writing: int, may_be_compressed: bool) -> Iterator[bytes]:
     """What the blocks hold, many together, without the zeros that text has between its letters."""
-    waiting, waiting_size, read = [], 0, 0
+    waiting = []
+    waiting_size = 0
+    read = 0
     for place, length, whole in _find_blocks(file, size, layout):
         read += length
         if read > size:
@@ -95,7 +98,8 @@ def _read_pieces(file: int, size: int, layout: _Layout, writing: int, may_be_com
         waiting_size += len(block)
         if waiting_size >= _PIECE:
             yield _make_plain(waiting, writing)
-            waiting, waiting_size = [], 0
+            waiting = []
+            waiting_size = 0
     yield _make_plain(waiting, writing)
 
 
@@ -107,7 +111,8 @@ def _make_plain(blocks: list[bytes], writing: int) -> bytes:
 def _find_blocks(file: int, size: int, layout: _Layout) -> Iterator[tuple[int, int, int]]:
     """Place and sizes of every block of data, in the order of their numbers, which is that of their writing."""
     (root,) = struct.unpack("<Q" if layout.leaf[1] == "Q" else "<I", _read_root(file, layout))
-    pages, seen = [root], 0
+    pages = [root]
+    seen = 0
     while pages:
         page = os.pread(file, layout.page, pages.pop())
         seen += 1

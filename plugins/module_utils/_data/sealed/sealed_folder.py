@@ -219,7 +219,8 @@ def _sum_below(folder: str) -> Iterator[tuple[str, str]]:
 
 def _write_list(path: str, sums: Iterable[tuple[str, str]]) -> ChecksumList:
     """Write a list as sha256sum does; returns its digest and its number of files."""
-    count, listed = 0, hashlib.sha256()
+    count = 0
+    listed = hashlib.sha256()
     with drafts_of([NewFile(path, b"", 0o400)]) as (drafts, folders):
         for name, digest in sums:
             line = _write_line(name, digest)

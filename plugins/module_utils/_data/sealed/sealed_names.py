@@ -6,5 +6,7 @@
 
 from __future__ import annotations
 
-SUMMARY, OUTPUTS, SOURCES = "summary.json", "outputs.sha256", "sources.sha256"
+SUMMARY = "summary.json"
+OUTPUTS = "outputs.sha256"
+SOURCES = "sources.sha256"
 ALL = (SUMMARY, OUTPUTS, SOURCES)

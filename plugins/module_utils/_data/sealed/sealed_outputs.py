@@ -73,7 +73,8 @@ class _Mails:
     """
 
     def __init__(self, source: Source) -> None:
-        self._src, self._dest = source.src, source.dest
+        self._src = source.src
+        self._dest = source.dest
         self._left = Counter(
             mail.base
             for mail in maildir_contents.list_mails(self._src)

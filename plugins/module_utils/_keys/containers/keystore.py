@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 CONTAINERS = {b"\xfe\xed\xfe\xed": "jks", b"\xce\xce\xce\xce": "jceks"}
-_KEY, _CERTIFICATE = 1, 2
+_KEY = 1
+_CERTIFICATE = 2
 _MOST_ENTRIES = 5000
 
 
@@ -40,7 +41,8 @@ def read(data: bytes) -> Contents:
     keys: list[tuple[bytes, ...]] = []
     certificates: list[bytes] = []
     try:
-        version, count = reader.number(4), reader.number(4)
+        version = reader.number(4)
+        count = reader.number(4)
         for dummy in range(min(count, _MOST_ENTRIES)):
             kind = reader.number(4)
             reader.text(reader.number(2))  # its alias
@@ -61,7 +63,8 @@ class _Reader:
     """Java's DataInputStream: big-endian numbers, and texts after their length."""
 
     def __init__(self, data: bytes) -> None:
-        self._data, self._place = data, 0
+        self._data = data
+        self._place = 0
 
     def text(self, size: int) -> bytes:
         """So many bytes.

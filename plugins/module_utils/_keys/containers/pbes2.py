@@ -66,7 +66,8 @@ class OldScheme(UnknownScheme):
 
 def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> bytes:
     """The DER EncryptedPrivateKeyInfo of a DER PrivateKeyInfo."""
-    salt, start = secrets.token_bytes(_SALT_SIZE), secrets.token_bytes(16)
+    salt = secrets.token_bytes(_SALT_SIZE)
+    start = secrets.token_bytes(16)
     key = hashlib.pbkdf2_hmac("sha256", passphrase.encode("utf-8"), salt, iterations, 32)
     padder = padding.PKCS7(128).padder()
     encryptor = Cipher(algorithms.AES(key), modes.CBC(start)).encryptor()
@@ -138,7 +139,8 @@ def _read_pbkdf2(fields: list[der.Element], size: int, most_iterations: int) -> 
     """RFC 8018 appendix A.2: salt, iterations, key length (optional), PRF (default HMAC-SHA-1)."""
     if len(fields) < 2:
         raise FormatError("not PBKDF2 parameters")
-    salt, iterations = fields[0].expect(der.OCTET_STRING).body, fields[1].integer()
+    salt = fields[0].expect(der.OCTET_STRING).body
+    iterations = fields[1].integer()
     rest = fields[2:]
     if rest and rest[0].tag == der.INTEGER and rest.pop(0).integer() != size:
         raise FormatError("the size of the derived key does not match the cipher")

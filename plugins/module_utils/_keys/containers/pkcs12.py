@@ -23,7 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_ciphers
 
-_DATA, _ENCRYPTED = "1.2.840.113549.1.7.1", "1.2.840.113549.1.7.6"
+_DATA = "1.2.840.113549.1.7.1"
+_ENCRYPTED = "1.2.840.113549.1.7.6"
 _BAGS = "1.2.840.113549.1.12.10.1."
 _KEY, _SHROUDED, _CERTIFICATE, _NESTED = (_BAGS + number for number in "1236")
 _X509 = "1.2.840.113549.1.9.22.1"
@@ -114,7 +115,8 @@ def decrypt(data: bytes, passphrase: str) -> bytes:
 
 class _Reader:
     def __init__(self, passphrase: str | None, go_on: Callable[[], bool]) -> None:
-        self._passphrase, self._go_on = passphrase, go_on
+        self._passphrase = passphrase
+        self._go_on = go_on
         self._left = _MOST_BAGS
         self.keys: list[bytes] = []
         self.certificates: list[bytes] = []

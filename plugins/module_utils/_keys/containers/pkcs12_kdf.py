@@ -32,13 +32,17 @@ class Derivation:
     """Keys of one passphrase (a text, or one of ``list_encodings``), salt and number of iterations."""
 
     def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, name: str) -> None:
-        self._name, self._iterations, self._block = name, iterations, _BLOCKS[name]
+        self._name = name
+        self._iterations = iterations
+        self._block = _BLOCKS[name]
         password = list_encodings(passphrase)[0] if isinstance(passphrase, str) else passphrase
         self._input = self._fill(salt) + self._fill(password)
 
     def __call__(self, purpose: int, size: int) -> bytes:
         """So many bytes for one purpose."""
-        width, made, current = self._block, b"", self._input
+        width = self._block
+        made = b""
+        current = self._input
         while len(made) < size:
             digest = self._hash_rounds(bytes([purpose]) * width + current)
             made += digest

@@ -114,7 +114,8 @@ class Account:
         """Create the account unless it exists. An external account binding may be valid only once."""
         if self.find():
             return
-        directory, settings = self.server.directory, self._settings
+        directory = self.server.directory
+        settings = self._settings
         meta = directory["meta"] if isinstance(directory.get("meta"), Mapping) else {}
         if meta.get("termsOfService") and not settings["terms_agreed"]:
             terms = show(str(meta["termsOfService"])[:200])
@@ -152,7 +153,8 @@ class Account:
                 return answer
         if not self._nonce:
             raise FormatError(f"{self.server.url} sent no valid Replay-Nonce; check that no proxy removes this header")
-        nonce, self._nonce = self._nonce, ""
+        nonce = self._nonce
+        self._nonce = ""
         signed = jws.JWS.sign(content, self._key, self._algorithm, josepy.b64decode(nonce), str(url), self._url)
         return self._keep_nonce(self.server.send("POST", url, signed.json_dumps()))
 

@@ -192,8 +192,11 @@ class AcmeConnection:
         if not _is_https(url):
             raise FormatError(f"{self.url} named no HTTPS URL where ACME requires one; tell the CA's operator")
         options: dict[str, Any] = {
-            **{"data": jws, "headers": {"Content-Type": "application/jose+json"} if jws else {}},
-            **{"verify": self._verify, "allow_redirects": False, "stream": True},
+            "data": jws,
+            "headers": {"Content-Type": "application/jose+json"} if jws else {},
+            "verify": self._verify,
+            "allow_redirects": False,
+            "stream": True,
             "timeout": min(_LONGEST_READ, max(1.0, self._deadline - time.monotonic())),
         }
         try:

@@ -42,7 +42,8 @@ except ImportError as error:
 
 _TOKEN = re.compile(r"[A-Za-z0-9_-]{22,200}")
 _DNS_NAME = re.compile(r"(?:\*\.)?[a-z0-9][a-z0-9-]*(?:\.[a-z0-9][a-z0-9-]*)*")
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.25, 5.0
+_FIRST_PAUSE = 0.25
+_LONGEST_PAUSE = 5.0
 _REMEDIES = {
     "http-01": "check that port 80 of this name serves acme.webroot of this host",
     "dns-01": "check that acme.dns_tasks waits until all name servers have the record",

@@ -60,7 +60,8 @@ def look_up(server: AcmeConnection, certificate: Any) -> AcmeAnswer | None:
 
 def add_windows(rows: Sequence[dict], items: Sequence[Mapping], now: datetime.datetime) -> tuple[list[dict], list[str]]:
     """The rows of a rotation, with ``renewal_id`` and ``renew_after`` where they are known, and warnings."""
-    result, warnings = [dict(row) for row in rows], []
+    result = [dict(row) for row in rows]
+    warnings = []
     by_server: dict[tuple[str, str | None], list[dict]] = {}
     for row, item in zip(result, items):
         if item["acme"] and row["leaf"] and row["issuer_id"] in (None, "", item["issuer_id"]):
@@ -99,7 +100,8 @@ def _read_advice(server: AcmeConnection, row: Mapping, now: datetime.datetime) -
 def _read_window_start(answer: AcmeAnswer) -> datetime.datetime:
     window = answer.body.get("suggestedWindow")
     if answer.ok and isinstance(window, Mapping):
-        start, end = _read_time(window.get("start")), _read_time(window.get("end"))
+        start = _read_time(window.get("start"))
+        end = _read_time(window.get("end"))
         if start and end and start < end:
             return start
     raise FormatError(f"the server suggests no valid window ({answer.problem})")

@@ -23,7 +23,8 @@ def list_remarks(life: Mapping[str, Any], approle: str) -> list[str]:
         life: what the server says of it; empty where it may not be asked.
         approle: its path, such as ``auth/approle/role/NAME``.
     """
-    seconds, end = life.get("secret_id_ttl"), life.get("expiration_time")
+    seconds = life.get("secret_id_ttl")
+    end = life.get("expiration_time")
     if not seconds or not end or _write_utc(end) - datetime.now(timezone.utc) > timedelta(seconds=seconds / 4):
         return []
     return [

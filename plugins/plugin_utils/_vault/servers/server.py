@@ -55,7 +55,8 @@ _Result = TypeVar("_Result")
 _PASSING = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
 #: What a new engine answers with 400 until it is ready, the leader first and then the standbys.
 _UPGRADING = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 3.0
+_FIRST_PAUSE = 0.05
+_LONGEST_PAUSE = 3.0
 _ENDED = (
     ". A secret ID expires (after 90 days, by default of the role vault); an administrator of the vault server can "
     "create a new one: bao write -f -wrap-ttl=1h auth/approle/role/NAME/secret-id"
@@ -207,7 +208,8 @@ class Server:
                     with named_errors(self.options):
                         answer = attempt(connection, end)
                 except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
-                    failure, answer = error, Answer(0, {})
+                    failure = error
+                    answer = Answer(0, {})
                 if answer.status and answer.status not in transient and not answer.errors.startswith(_UPGRADING):
                     return answer
                 connection.close()

@@ -32,7 +32,8 @@ with suppress(ImportError):  # server.py reports that hvac is missing
     import requests
     from hvac.adapters import RawAdapter
 
-_CONNECT, _READ = 5.0, 30.0
+_CONNECT = 5.0
+_READ = 30.0
 #: Bytes. An unpaginated listing takes 68 for each key; an object has at most a million.
 _ANSWER_LIMIT = 128_000_000
 
@@ -121,7 +122,8 @@ class Connection:
 
     def _reaches_active(self, address: str, end: float) -> bool:
         try:
-            named, own = urlsplit(address), urlsplit(self._options.url)
+            named = urlsplit(address)
+            own = urlsplit(self._options.url)
             if is_loopback(named.hostname or ""):  # a remote server's loopback address is not this machine
                 allowed = is_loopback(own.hostname or "") and named.scheme in ("https", own.scheme)
             else:

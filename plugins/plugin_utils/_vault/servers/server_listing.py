@@ -30,7 +30,8 @@ class Listing:
     """Listings of one engine. ``fetch`` sends one LIST request for a prefix, with a query."""
 
     def __init__(self, server: Server, fetch: Callable[[str, Mapping[str, object]], Paths]) -> None:
-        self._server, self._fetch = server, fetch
+        self._server = server
+        self._fetch = fetch
         #: By prefix: the previous page, and the paths after it.
         self._unfinished: dict[str, tuple[Paths, Iterator[str]]] = {}
 

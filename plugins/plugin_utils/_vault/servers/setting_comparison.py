@@ -34,7 +34,8 @@ def is_same_value(wanted: object, present: object) -> bool:
 
 def lasts(wanted: object, present: object) -> bool:
     """Whether the server's duration is the wanted one or longer."""
-    least, seconds = _read_seconds(wanted), _read_seconds(present)
+    least = _read_seconds(wanted)
+    seconds = _read_seconds(present)
     return isinstance(least, float) and isinstance(seconds, float) and seconds >= least
 
 

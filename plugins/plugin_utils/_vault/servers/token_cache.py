@@ -58,7 +58,8 @@ def take_shared_token(name: str, log_in: Callable[[], tuple[str, float]], refuse
     asked = time.monotonic()
     with _locked(_memory):
         # The monotonic clock is one for all processes of the machine.
-        kept, now = _read(_memory), time.monotonic()
+        kept = _read(_memory)
+        now = time.monotonic()
         token, until = kept.get(name, ("", 0.0))
         if token and token != refused and now < until - _MARGIN:
             return str(token)

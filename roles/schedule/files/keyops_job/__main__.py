@@ -81,7 +81,8 @@ def see_to_login(job: Job, run: dict, log: TextIO) -> Problem | None:
 
 def run_locked(job: Job, lock: int, log: TextIO) -> None:
     """One run, for the holder of the lock; raises Problem."""
-    began, clock = time.time(), time.monotonic()
+    began = time.time()
+    clock = time.monotonic()
     state: dict = {}
     statistics: dict = {}
     problem = None

@@ -31,7 +31,8 @@ class Problem(Exception):
 
     def __init__(self, status: int, reason: str, text: str) -> None:
         super().__init__(text)
-        self.status, self.reason = status, reason
+        self.status = status
+        self.reason = reason
 
 
 def read_json(path: Path, what: str) -> dict:
@@ -65,7 +66,8 @@ def write_over(path: Path, content: str) -> None:
     flags = os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
     descriptor = os.open(path, flags, 0o644)
     try:
-        facts, given = os.fstat(descriptor), content.encode()
+        facts = os.fstat(descriptor)
+        given = content.encode()
         if not stat.S_ISREG(facts.st_mode):
             raise FileExistsError(errno.EEXIST, "not a regular file", str(path))
         if stat.S_IMODE(facts.st_mode) != 0o644:  # as made just now, under the runner's mask

@@ -34,7 +34,8 @@ def metric_of(job: Job, state: dict, run: dict, statistics: dict) -> str:
     values["skipped_runs_total"] = job.skipped.stat().st_size if job.skipped.exists() else 0
     for group in ("keys", "hosts"):
         values.update({f"{group}_{name}": int(count) for name, count in (statistics.get(group) or {}).items()})
-    log, head = statistics.get("log"), state.get("head")
+    log = statistics.get("log")
+    head = state.get("head")
     if log:
         values.update(log_valid=int(log["valid"]), log_problems=int(log["problems"]))
     if head:

@@ -103,7 +103,8 @@ def looked_after(server: Server, role_id: str, present: str, log: TextIO) -> dic
         made = server.ask(f"{approle}/secret-id", {})  # 2
     see_it_work(server, role_id, made["secret_id"])  # 3
     say(log, "the secret ID was renewed")
-    now, seconds = time.time(), made["secret_id_ttl"]
+    now = time.time()
+    seconds = made["secret_id_ttl"]
     return {"secret_id": made["secret_id"], "ends": now + seconds, "seconds": seconds, "ask": now + seconds / 2}
 
 

@@ -38,11 +38,13 @@ class Server:
     """A vault server as one AppRole; errors are OSError (HTTPError for what it refuses), ValueError or KeyError."""
 
     def __init__(self, environment: Mapping[str, str], auth_mount: str) -> None:
-        self._address, self._login = variable(environment, "ADDR").rstrip("/"), f"auth/{auth_mount.strip('/')}"
+        self._address = variable(environment, "ADDR").rstrip("/")
+        self._login = f"auth/{auth_mount.strip('/')}"
         parts = urlsplit(self._address)
         if parts.scheme != "https" and not (parts.scheme == "http" and parts.hostname in HERE):
             raise ValueError("plain http")
-        self._namespace, self._token = variable(environment, "NAMESPACE"), ""
+        self._namespace = variable(environment, "NAMESPACE")
+        self._token = ""
         # urllib looks for proxies, and for what goes past them, in the environment of this process.
         os.environ.update({name: value for name, value in environment.items() if name.lower().endswith("_proxy")})
         proxies = [urllib.request.ProxyHandler({})] if parts.hostname in HERE else []
@@ -78,7 +80,8 @@ class Server:
 
 
 def _context(environment: Mapping[str, str]) -> ssl.SSLContext:
-    authorities, certificate = variable(environment, "CACERT"), variable(environment, "CLIENT_CERT")
+    authorities = variable(environment, "CACERT")
+    certificate = variable(environment, "CLIENT_CERT")
     is_folder = os.path.isdir(authorities)
     context = ssl.create_default_context(
         cafile=None if is_folder else authorities or None, capath=authorities if is_folder else None

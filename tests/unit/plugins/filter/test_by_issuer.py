@@ -29,7 +29,11 @@ def test_the_host_s_issuer_is_for_all_that_have_a_request_and_name_no_other() ->
     assert (first["kind"], first["settings"], second["kind"]) == ("authority", AUTHORITY["authority"], "pki")
     assert [wanted["certificate"] for wanted in first["certificates"]] == ["/a.pem", "/certs/f.pem"]
     assert first["certificates"][0] == {
-        **{"key": "/a.key", "path": "/a.csr", "certificate": "/a.pem", "usage": "authentication", "issuer_id": ""}
+        "key": "/a.key",
+        "path": "/a.csr",
+        "certificate": "/a.pem",
+        "usage": "authentication",
+        "issuer_id": "",
     }
     assert "secret" not in str(first) and "secret" in str(by_issuer(keys, AUTHORITY, True))
     assert [wanted["certificate"] for wanted in second["certificates"]] == ["/b.pem"]

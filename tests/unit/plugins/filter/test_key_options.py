@@ -126,8 +126,12 @@ def test_rotation_takes_keys_with_the_path_of_their_request():
     ]
     assert key_options(keys, "key_rotation") == [
         {
-            **{"key": "/k/a.key", "usage": "key_transport", "algorithm": "rsa-3072", "certificate": "/k/a.pem"},
-            **{"mode": "0640", "archive": True},
+            "key": "/k/a.key",
+            "usage": "key_transport",
+            "algorithm": "rsa-3072",
+            "certificate": "/k/a.pem",
+            "mode": "0640",
+            "archive": True,
         },
         {"key": "/k/b.key", "usage": "signature", "archive": False, "request": "/k/b.csr"},
         {**keys[3], "archive": True},

@@ -18,7 +18,11 @@ def test_the_parts_are_decoded() -> None:
     uri = "pkcs11:token=The%20ops;object=mail;id=%01%ab;type=private?module-path=/usr/lib/p.so&pin-source=file:/etc/pin"
     assert pkcs11_uri(uri) == {
         **NOTHING,
-        **{"token": "The ops", "object": "mail", "id": "01ab", "module_path": "/usr/lib/p.so", "pin_file": "/etc/pin"},
+        "token": "The ops",
+        "object": "mail",
+        "id": "01ab",
+        "module_path": "/usr/lib/p.so",
+        "pin_file": "/etc/pin",
     }
     assert pkcs11_uri("pkcs11:") == NOTHING
 

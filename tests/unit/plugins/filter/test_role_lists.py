@@ -34,8 +34,12 @@ def test_a_successor_has_the_options_of_its_key_and_places_of_its_own() -> None:
     ]
     assert successor_keys(keys, rows, [{"key": "/mail.key", "certificate": "/mail.pem"}]) == [
         {
-            **{"key": "/mail.key.next", "place": "/mail.key", "usage": "key_agreement", "algorithm": "ec-p256"},
-            **{"mode": "0640", "request": {"path": "/mail.csr.next", "subject": "CN=mail"}},
+            "key": "/mail.key.next",
+            "place": "/mail.key",
+            "usage": "key_agreement",
+            "algorithm": "ec-p256",
+            "mode": "0640",
+            "request": {"path": "/mail.csr.next", "subject": "CN=mail"},
             "certificate": "/mail.pem.next",
         },
         {"key": "/plain.key.next", "place": "/plain.key", "algorithm": "x25519"},
@@ -107,7 +111,10 @@ def test_an_agent_s_keys_are_opened_by_what_protects_them() -> None:
     ]
     keys = agent_keys(purposes, "Zoe", "/a", secrets)
     assert keys[0] == {
-        **{"key": "/a/signing.key", "usage": "signature", "algorithm": "ec-p256", "passphrase": "of this test"},
+        "key": "/a/signing.key",
+        "usage": "signature",
+        "algorithm": "ec-p256",
+        "passphrase": "of this test",
         "request": {"path": "/a/signing.csr", "subject": "CN=Zoe (signing)", "require_receipt": False},
     }
     own = ("passphrase", "pin", "accept_findings", "archive")

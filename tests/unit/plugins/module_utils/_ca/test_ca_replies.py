@@ -36,8 +36,13 @@ def _pems(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     return {
         "leaf": authorities.signed_by_openssl(sub, authorities.request(folder, "web")),
         "other": authorities.signed_by_openssl(sub, authorities.request(folder, "other")),
-        **{"sub": own(sub), "root": own(root), "old": own(old), "namesake": own(authority(old.folder / "sub", root))},
-        **{"cross": cross_sign(root, old, 7), "expired": cross_sign(root, old, -1), "back": cross_sign(old, root, 7)},
+        "sub": own(sub),
+        "root": own(root),
+        "old": own(old),
+        "namesake": own(authority(old.folder / "sub", root)),
+        "cross": cross_sign(root, old, 7),
+        "expired": cross_sign(root, old, -1),
+        "back": cross_sign(old, root, 7),
     }
 
 

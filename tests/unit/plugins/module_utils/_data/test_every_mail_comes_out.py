@@ -132,9 +132,15 @@ def test_what_else_is_in_a_maildir(owner: Person, post: Post, tmp_path: Path) ->
     src, dest = tmp_path / "Maildir", tmp_path / "out" / "Maildir"
     mails = [post.write("encrypted") for dummy in range(5)]
     contents = {
-        **{"cur/1:2,S": mails[0].content, "new/2": mails[1].content, ".Sent/cur/3:2,S": mails[2].content},
-        **{".Sent/tmp/4": mails[3].content, "Archive/2019.mbox": mail_forms.FIRST_LINES[0] + mails[4].content + b"\n"},
-        **{"notes.txt": b"notes", "dovecot.index.log": b"1", ".Sent/dovecot-uidlist": b"2", "maildirsize": b"3"},
+        "cur/1:2,S": mails[0].content,
+        "new/2": mails[1].content,
+        ".Sent/cur/3:2,S": mails[2].content,
+        ".Sent/tmp/4": mails[3].content,
+        "Archive/2019.mbox": mail_forms.FIRST_LINES[0] + mails[4].content + b"\n",
+        "notes.txt": b"notes",
+        "dovecot.index.log": b"1",
+        ".Sent/dovecot-uidlist": b"2",
+        "maildirsize": b"3",
     }
     for name, content in contents.items():
         (src / name).parent.mkdir(parents=True, exist_ok=True)

@@ -75,9 +75,14 @@ def write_tar(files: Mapping[str, bytes], mode: str = "w:") -> bytes:
 def test_ordinary_files_are_kept(owner: Person, tmp_path: Path) -> None:
     signature = owner.sign(b"text", "-binary", "-outform", "DER")
     files = {
-        **{"owner.cer": owner.certificate.read_bytes(), "owner.der": owner.der, "owner.key": owner.key.read_bytes()},
-        **{"offer.pdf.p7s": signature, "meeting.txt": b"Meeting at noon\n", "empty.eml": b""},
-        **{"report.docx": write_zip(_DOCUMENT), "photos.zip": write_zip({"a.jpg": os.urandom(500)})},
+        "owner.cer": owner.certificate.read_bytes(),
+        "owner.der": owner.der,
+        "owner.key": owner.key.read_bytes(),
+        "offer.pdf.p7s": signature,
+        "meeting.txt": b"Meeting at noon\n",
+        "empty.eml": b"",
+        "report.docx": write_zip(_DOCUMENT),
+        "photos.zip": write_zip({"a.jpg": os.urandom(500)}),
     }
     write(tmp_path / "files", files)
     with (tmp_path / "files/film.mp4").open("wb") as film:
@@ -141,7 +146,9 @@ def test_archives(owner: Person, mail: bytes, tmp_path: Path) -> None:
     """Alone and in a folder, compressed, one in another."""
     files = {"old/a.eml": mail, "b.txt": b"text"}
     contents = {
-        **{"a.zip": write_zip(files), "a.tar": write_tar(files), "a.tar.xz": write_tar(files, "w:xz")},
+        "a.zip": write_zip(files),
+        "a.tar": write_tar(files),
+        "a.tar.xz": write_tar(files, "w:xz"),
         "twice.zip": write_zip({"a.zip": write_zip(files)}),
     }
     write(tmp_path / "files", contents)
@@ -176,7 +183,8 @@ def test_damaged_archives(owner: Person, mail: bytes, tmp_path: Path, monkeypatc
     outcomes = recover(owner, tmp_path / "files", tmp_path / "out/files")
     assert outcomes == {
         **dict.fromkeys(contents, ("failed", "DataDamaged")),
-        **{"bomb.zip": ("failed", "DataTooLarge"), "": (0, 0)},
+        "bomb.zip": ("failed", "DataTooLarge"),
+        "": (0, 0),
     }
 
 

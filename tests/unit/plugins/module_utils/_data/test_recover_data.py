@@ -319,8 +319,10 @@ def test_single_files(scene: Scene, tmp_path: Path) -> None:
     rows = {Path(row["src"]).name: row for row in done.results}
     reasons = {name: row["failures"][0]["reason"] for name, row in rows.items() if row["failures"]}
     assert reasons == {
-        **{"stranger.p7m": "NoKeyForData", "signed.p7m": "NotEncrypted"},
-        **{"noise": "DataDamaged", "empty": "DataDamaged"},
+        "stranger.p7m": "NoKeyForData",
+        "signed.p7m": "NotEncrypted",
+        "noise": "DataDamaged",
+        "empty": "DataDamaged",
     }
     for name in reasons:  # what does not open is there as it was
         assert (out / name).read_bytes() == made[name]

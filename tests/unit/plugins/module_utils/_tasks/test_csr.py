@@ -22,8 +22,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Rec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr
 
 OPTIONS = {
-    **{"usage": None, "passphrase": None, "subject": {"CN": "user"}, "subject_alt_name": [], "extended_key_usage": []},
-    **{"certificate_authority": False, "require_receipt": True, "mode": None, "owner": None, "group": None},
+    "usage": None,
+    "passphrase": None,
+    "subject": {"CN": "user"},
+    "subject_alt_name": [],
+    "extended_key_usage": [],
+    "certificate_authority": False,
+    "require_receipt": True,
+    "mode": None,
+    "owner": None,
+    "group": None,
 }
 
 

@@ -29,9 +29,17 @@ SUB_CA = ("keyUsage=critical,keyCertSign,cRLSign", "basicConstraints=critical,CA
 
 def sign(made: Made, *requests: str, check_mode: bool = False, **options: object) -> list[dict]:
     params = {
-        **{"key": str(made.key), "key_passphrase": None, "key_pin": None, "certificate": str(made.certificate)},
-        **{"requests": list(requests), "days": 7, "records": None, "crl_days": 30, "crl_url": None},
-        **{"on_refusal": "fail", **options},
+        "key": str(made.key),
+        "key_passphrase": None,
+        "key_pin": None,
+        "certificate": str(made.certificate),
+        "requests": list(requests),
+        "days": 7,
+        "records": None,
+        "crl_days": 30,
+        "crl_url": None,
+        "on_refusal": "fail",
+        **options,
     }
     return signed_certificates.run(HostTask(params, check_mode)).results
 
@@ -230,9 +238,15 @@ def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
     token.take_card()
     made.key.unlink()
     params = {
-        **{"key": token.card.uri("card", object="signing"), "key_passphrase": None, "key_pin": token.card.pins["pin"]},
-        **{"certificate": str(made.certificate), "requests": [asked], "days": 7},
-        **{"records": None, "crl_days": 30, "crl_url": None},
+        "key": token.card.uri("card", object="signing"),
+        "key_passphrase": None,
+        "key_pin": token.card.pins["pin"],
+        "certificate": str(made.certificate),
+        "requests": [asked],
+        "days": 7,
+        "records": None,
+        "crl_days": 30,
+        "crl_url": None,
     }
     done = token.card.call("signed_certificates", **params)
     assert "OK" in verify(made.certificate, done["results"][0]["issued"], *AS_SERVER)

@@ -133,8 +133,10 @@ def certificates_signed(office: Office) -> None:
 
 def certificates_of_an_agent(office: Office) -> None:
     places = {
-        **{"signing_key": office.path("signer.key"), "signing_request": office.path("signer.csr")},
-        **{"signing_certificate": office.path("signer.pem"), "encryption_request": office.path("mail.csr")},
+        "signing_key": office.path("signer.key"),
+        "signing_request": office.path("signer.csr"),
+        "signing_certificate": office.path("signer.pem"),
+        "encryption_request": office.path("mail.csr"),
         "encryption_certificate": str(office.host.folder / "new.pem"),
     }
     office.run(agent_certificates_module, agent_certificates, **places)

@@ -345,8 +345,13 @@ def test_who_may_not_see_lifts_sees_a_frozen_key(case: Case) -> None:
 )
 def test_the_format_is_strict(changed: dict) -> None:
     sound = {
-        **{"format": "keyops-lift/1", "key_id": "a" * 64, "freeze_id": "b" * 64, "agent_id": "c" * 64},
-        **{"reason": "x", "created": "2026-01-31T12:00:00Z", "log_head": {"number": 0, "digest": "0" * 64}},
+        "format": "keyops-lift/1",
+        "key_id": "a" * 64,
+        "freeze_id": "b" * 64,
+        "agent_id": "c" * 64,
+        "reason": "x",
+        "created": "2026-01-31T12:00:00Z",
+        "log_head": {"number": 0, "digest": "0" * 64},
     }
     assert Lift.parse(canonical.dumps(sound)).reason == "x"
     with pytest.raises(FormatError):

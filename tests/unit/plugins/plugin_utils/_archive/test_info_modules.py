@@ -98,16 +98,30 @@ def test_facts_of_one_key_and_no_ciphertext(vault):
     assert result["complete"] and not result["changed"]
     (row,) = result["results"]
     facts = {
-        **{"key_owner": "alice", "usage": "key_transport", "algorithm": "rsa-3072", "place": "/k", "created": TIME},
-        **{"sealed_key": "4" * 64, "wrapping": None},
+        "key_owner": "alice",
+        "usage": "key_transport",
+        "algorithm": "rsa-3072",
+        "place": "/k",
+        "created": TIME,
+        "sealed_key": "4" * 64,
+        "wrapping": None,
         "groups": [{"name": "admins", "threshold": 1, "agents": [{"name": "carol", "agent_id": _AGENT.agent_id}]}],
     }
     assert row == {
         **facts,
-        **{"key_id": key, "archived": True, "number": 2, "host": "web2"},
+        "key_id": key,
+        "archived": True,
+        "number": 2,
+        "host": "web2",
         "revisions": [{**facts, "number": 1, "host": "web1"}, {**facts, "number": 2, "host": "web2"}],
-        **{"freeze_id": None, "lifted_for": [], "requested_place": None},
-        **{"frozen": False, "freeze_reason": None, "registered_as_signing": False, "problems": [], "certificates": []},
+        "freeze_id": None,
+        "lifted_for": [],
+        "requested_place": None,
+        "frozen": False,
+        "freeze_reason": None,
+        "registered_as_signing": False,
+        "problems": [],
+        "certificates": [],
     }
 
 

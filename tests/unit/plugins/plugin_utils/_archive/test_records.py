@@ -269,8 +269,13 @@ def test_freezes(vault):
     assert {name: (frozen.first, frozen.lifted_for) for name, frozen in held.items()} == {key: (freeze, frozenset())}
     stored = canonical.loads(vault.read([paths.freeze(key, 1)])[paths.freeze(key, 1)])
     assert stored == {
-        **{"format": "keyops-freeze/1", "key_id": key, "number": 1, "state": "frozen", "created": freeze.created},
-        **{"reason": "signing certificate", "evidence": ["serial 5"]},
+        "format": "keyops-freeze/1",
+        "key_id": key,
+        "number": 1,
+        "state": "frozen",
+        "created": freeze.created,
+        "reason": "signing certificate",
+        "evidence": ["serial 5"],
     }
 
 

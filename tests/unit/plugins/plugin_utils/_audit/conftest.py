@@ -23,10 +23,22 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fle
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 DEFAULTS = {
-    **{"declared": {}, "tokens": {}, "requesters": {}, "recovery_groups": [], "trust_anchors": []},
-    **{"expiring_within": "30d", "weak_keys": "off", "accepted": [], "expected_heads": []},
-    **{"known_log_problems": [], "log_signing_certificates": [], "respond": True, "fail_at": "never"},
-    **{"known_lost_heads": [], "limit": None, "outcome_dir": None},
+    "declared": {},
+    "tokens": {},
+    "requesters": {},
+    "recovery_groups": [],
+    "trust_anchors": [],
+    "expiring_within": "30d",
+    "weak_keys": "off",
+    "accepted": [],
+    "expected_heads": [],
+    "known_log_problems": [],
+    "log_signing_certificates": [],
+    "respond": True,
+    "fail_at": "never",
+    "known_lost_heads": [],
+    "limit": None,
+    "outcome_dir": None,
 }
 
 

@@ -324,7 +324,10 @@ def test_a_host_that_sends_rubbish_ends_nothing(audit):
     rubbish = {
         "results": [{"exists": True, "key": None, "key_id": 7, "mode": 5, "evidence": 3}, "x", {"exists": True}],
         "certificates": [{"paths": None, "key_usage": "x", "content": "%"}, None],
-        **{"receipts": [{"key_id": "../x"}, 3], "authorized_keys": "x", "public_keys": 3, "not_looked_at": None},
+        "receipts": [{"key_id": "../x"}, 3],
+        "authorized_keys": "x",
+        "public_keys": 3,
+        "not_looked_at": None,
     }
     findings = list_findings(audit({"bad": rubbish, "web1": sound_host()}))
     assert {row[1] for row in findings} == {"bad"} and {row[0] for row in findings} == {"KL024", "KL026"}

@@ -105,7 +105,8 @@ def test_every_text_of_a_host_is_escaped(audit, vault):
     row = {"usage": _HOSTILE, "container": _HOSTILE, "owner": _HOSTILE, "group": _HOSTILE, "modified": _HOSTILE}
     evidence = {
         "certificates": [{"source": _HOSTILE, "kind": _HOSTILE, "subject": _HOSTILE, "not_after": _HOSTILE}],
-        **{"ssh_uses": [_HOSTILE], "receipt": None},
+        "ssh_uses": [_HOSTILE],
+        "receipt": None,
     }
     host.key(f"/srv/{_HOSTILE}", key, **row, algorithm=_HOSTILE, mode="0666", evidence=evidence)
     host.key("/x", key_id=None, error={"message": _HOSTILE})

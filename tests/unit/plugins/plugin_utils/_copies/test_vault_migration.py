@@ -193,19 +193,22 @@ def test_check_mode_counts_and_writes_nothing(source):
     result = migrate(Wrapped(source, refuse_writes), EmptyVault(), check_mode=True)
     assert result["changed"] and content(source) == before
     assert {row["prefix"]: row["copied"] for row in result["results"]} == {
-        **{"sealed/": 13, "shares/": 24, "layered/": 0, "signing/": 1, "freezes/": 1, "records/": 14},
-        **{
-            "requests/": 1,
-            "approvals/": 1,
-            "lifts/": 1,
-            "deliveries/": 0,
-            "deposits/": 0,
-            "decisions/": 0,
-            "holds/": 0,
-            "destroyed/": 0,
-            "places/": 0,
-            "events/": 12,
-        },
+        "sealed/": 13,
+        "shares/": 24,
+        "layered/": 0,
+        "signing/": 1,
+        "freezes/": 1,
+        "records/": 14,
+        "requests/": 1,
+        "approvals/": 1,
+        "lifts/": 1,
+        "deliveries/": 0,
+        "deposits/": 0,
+        "decisions/": 0,
+        "holds/": 0,
+        "destroyed/": 0,
+        "places/": 0,
+        "events/": 12,
     }
     assert result["head"]["number"] == 12
     destination = MemoryVault()

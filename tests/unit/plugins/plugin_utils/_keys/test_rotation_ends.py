@@ -251,13 +251,12 @@ def test_a_lying_host_logs_the_end_of_its_own_keys_only(rotated: Rotated, scene:
     row = rotated.host.run("key_rotation", keys=rotated._rotation_keys(), check_mode=True)["results"][2]
     assert row["changed"]
     old = {
-        **{
-            "key": str(old_of(rotated, "tls")),
-            "key_id": foreign,
-            "modified": times.write_time(times.now()),
-            "signs": True,
-        },
-        **{"archived": None, "replaced": times.write_time(times.now())},
+        "key": str(old_of(rotated, "tls")),
+        "key_id": foreign,
+        "modified": times.write_time(times.now()),
+        "signs": True,
+        "archived": None,
+        "replaced": times.write_time(times.now()),
     }
     answers(rotated, "look", {"old": [old], "old_key_id": foreign})
     rotated.host.run("key_rotation", keys=rotated._rotation_keys(), state="announced")

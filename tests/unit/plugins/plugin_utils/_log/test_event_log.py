@@ -82,8 +82,16 @@ def test_chains(vault):
     assert (second.number, second.previous, second.detail, second.signed_by) == (2, heads[0].digest, "two", "")
     stored = json.loads(vault.read([paths.event(2)])[paths.event(2)])
     assert stored == {
-        **{"format": "keyops-event/1", "number": 2, "previous": heads[0].digest, "time": second.time, "actor": "ops"},
-        **{"host": "web1", "action": "archive", "outcome": "refused", "keys": [], "detail": "two"},
+        "format": "keyops-event/1",
+        "number": 2,
+        "previous": heads[0].digest,
+        "time": second.time,
+        "actor": "ops",
+        "host": "web1",
+        "action": "archive",
+        "outcome": "refused",
+        "keys": [],
+        "detail": "two",
     }
 
 

@@ -180,8 +180,13 @@ def test_no_key_is_lost_where_archives_are_required(scene: story.Scene) -> None:
 
 TOKEN = {
     "key": "pkcs11:token=ops;object=mail?module-path=/usr/lib/p.so",
-    **{"state": "present", "usage": "key_agreement", "algorithm": "ec-p256", "regenerate": "fail"},
-    **{"destroy_unarchived": False, "archive": "possible", "request": None},
+    "state": "present",
+    "usage": "key_agreement",
+    "algorithm": "ec-p256",
+    "regenerate": "fail",
+    "destroy_unarchived": False,
+    "archive": "possible",
+    "request": None,
 }
 
 

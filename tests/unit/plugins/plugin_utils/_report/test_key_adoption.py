@@ -80,9 +80,16 @@ def test_a_tls_key_with_all_its_names_and_copies(etc, ca):
     result = adopt(etc)
     assert read_items(result) == [
         {
-            **{"key": f"{etc}/www.key", "usage": "authentication", "algorithm": "rsa-2048", "mode": "0640"},
-            **{"owner": pair.key.owner(), "group": pair.key.group(), "certificate": f"{etc}/www.pem"},
-            **{"leaf": f"{etc}/www.crt", "chain": f"{etc}/chain.pem", "fullchain": f"{etc}/fullchain.pem"},
+            "key": f"{etc}/www.key",
+            "usage": "authentication",
+            "algorithm": "rsa-2048",
+            "mode": "0640",
+            "owner": pair.key.owner(),
+            "group": pair.key.group(),
+            "certificate": f"{etc}/www.pem",
+            "leaf": f"{etc}/www.crt",
+            "chain": f"{etc}/chain.pem",
+            "fullchain": f"{etc}/fullchain.pem",
             "request": {
                 "path": f"{etc}/www.key.keyops.csr",
                 "subject": "emailAddress=ops@example.com,CN=www.example.com,O=Example,C=NO",

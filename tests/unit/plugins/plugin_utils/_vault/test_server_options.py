@@ -16,8 +16,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 URL = "https://vault.example.com:8200"
 #: What validation adds.
 DEFAULTS = {
-    **{"backend": "openbao", "mount": "keyops", "validate_certs": True, "auth_method": "token"},
-    **{"connections": 16, "timeout": 60, "path": None, "token": None},
+    "backend": "openbao",
+    "mount": "keyops",
+    "validate_certs": True,
+    "auth_method": "token",
+    "connections": 16,
+    "timeout": 60,
+    "path": None,
+    "token": None,
 }
 
 

@@ -337,7 +337,11 @@ def test_bombs_end(me: Person) -> None:
     for dummy in range(12):
         layers = me.mail(layers)
     bombs = {
-        **{"deep": deep, "same": same, "many": many, "forwarded": forwarded, "layers": layers},
+        "deep": deep,
+        "same": same,
+        "many": many,
+        "forwarded": forwarded,
+        "layers": layers,
         "header": b"A" * 3_000_000,
         "fields": b"a: b\n" * 500_000 + b"\n",
         "folded": b"Content-Type: multipart/mixed; " + b"\n a=b;" * 300_000 + b"\n\n",
