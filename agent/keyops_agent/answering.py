@@ -67,9 +67,9 @@ def carry_out(vault: Vault, question: Question, options: dict, on_rows: Callable
     flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
     params = {**options, **question.options}
 
-    def call(step: str | None, relay: object = None) -> HostReply:
+    def call(step: str | None, relay: object = None, predicting: bool = False) -> HostReply:
         try:
-            done = flow.run(HostTask(params, False, step, relay))
+            done = flow.run(HostTask(params, predicting, step, relay))
         except KeyopsError as error:
             raise HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__}) from error
         on_rows(len(done.results))

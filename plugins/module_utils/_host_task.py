@@ -2,47 +2,61 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a flow gets and returns, whether Ansible or ``keyops-agent`` runs it."""
+"""The input and output of a flow, whether Ansible or ``keyops-agent`` runs it."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Generic, TypeVar, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+
+OptionsT_co = TypeVar("OptionsT_co", covariant=True)
 
 
 @dataclass(frozen=True)
-class HostTask:
-    """What a flow gets.
+class HostTask(Generic[OptionsT_co]):
+    """The input of a flow, typed by the module's options.
 
     Attributes:
-        params: validated options; secrets are among them.
-        check_mode: change nothing, predict.
-        step: the internal step that the action asks for, or None.
-        relay: what the controller relays for this step (a JSON value), or None.
+        params: The validated options, including secrets.
+        check_mode: Whether to predict changes instead of making them.
+        step: The name of the step that the controller requests, or None for the default step.
+        relay: The JSON value that the controller sent for this step. Read it with ``read_relay``.
     """
 
-    params: dict = field(repr=False)
+    params: OptionsT_co = field(repr=False)
     check_mode: bool = False
     step: str | None = None
-    relay: Any = field(default=None, repr=False)
+    relay: object = field(default=None, repr=False)
+
+    def read_relay(self, step: Step[RequestT, Any, Any]) -> RequestT:
+        """Return the controller's relay with the type that the step declares; nothing is validated."""
+        return cast(RequestT, self.relay)
 
 
 @dataclass(frozen=True)
-class FlowResult:
-    """What a flow returns; nothing in it is secret.
+class FlowResult(Generic[ReplyT, RowT]):
+    """The output of a flow, typed by the step's relay and result row. It contains no secrets.
 
     Attributes:
-        changed: whether the host was changed (or would be, in check mode).
-        results: one dictionary per item of ``keys``.
-        diff: ``{"before_header", "after_header", "before", "after"}`` of facts, or empty.
-        relay: a JSON value for the controller, or None.
-        warnings: for the user.
-        extra: further return values of the module.
+        changed: Whether the host was changed, or would be in check mode.
+        results: One row for each item that the task names.
+        diff: The public facts before and after each change.
+        relay: A JSON value for the controller, or None.
+        warnings: Warnings for the user.
+        extra: Additional return values of the module.
     """
 
     changed: bool
-    results: list
-    diff: list = field(default_factory=list)
-    relay: object = None
-    warnings: list = field(default_factory=list)
-    extra: dict = field(default_factory=dict)
+    results: list[RowT]
+    diff: list[Diff] = field(default_factory=list)
+    relay: ReplyT | None = None
+    warnings: list[str] = field(default_factory=list)
+    extra: Mapping[str, object] = field(default_factory=dict)
+
+
+#: The result of a function that dispatches to steps with different types.
+AnyFlowResult = FlowResult[Any, Any]

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Generic
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotOnOwnMachine
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import OptionsT_co
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, SendStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 
 
@@ -20,7 +22,7 @@ def _show_nothing(_line: str) -> None:
 
 
 @dataclass(frozen=True)
-class ControllerTask:
+class ControllerTask(Generic[OptionsT_co]):
     """One task of a play.
 
     Attributes:
@@ -29,8 +31,7 @@ class ControllerTask:
         check_mode: change nothing, predict.
         host: the inventory name of the host that the module runs on (the delegated one with ``delegate_to``).
         actor: who runs this, for the event log.
-        call: ``call(step, relay=None)`` runs the module on the host once and returns a HostReply; raises HostFailed.
-            With ``predicting=True`` it runs in check mode.
+        send: the transport to the host. Entry files use ``call``.
         log_signing_key: cryptography private key object that signs events, or None; of the first vault that names one.
         vaults: every opened vault by the name of its option.
         policy: the option ``policy`` as the user wrote it, or None; hosts never see it.
@@ -44,12 +45,12 @@ class ControllerTask:
         expected: what belongs on the host (places.py), when it was read before; None: ask the vault.
     """
 
-    params: dict = field(repr=False)
+    params: OptionsT_co = field(repr=False)
     vault: Any
     check_mode: bool
     host: str
     actor: str
-    call: Callable[..., HostReply] = field(repr=False)
+    send: SendStep = field(repr=False)
     log_signing_key: Any = field(default=None, repr=False)
     vaults: Mapping[str, Any] = field(default_factory=dict, repr=False)
     policy: Any = field(default=None, repr=False)
@@ -61,6 +62,24 @@ class ControllerTask:
     playbook_dir: str = ""
     lockstep: bool = False
     expected: Mapping[str, str] | None = field(default=None, repr=False)
+
+    def call(
+        self,
+        step: Step[RequestT, ReplyT, RowT],
+        relay: RequestT,
+        predicting: bool = False,
+        **option_overrides: object,
+    ) -> HostReply[ReplyT, RowT]:
+        """Run one step of the module on the host.
+
+        Args:
+            predicting: Run the step in check mode, even if the task does not.
+            option_overrides: Options that replace the task's for this call.
+
+        Raises:
+            HostFailed: The module failed on the host.
+        """
+        return self.send(getattr(step, "name", step), relay, predicting, **option_overrides)
 
     @property
     def log(self) -> TaskLog:

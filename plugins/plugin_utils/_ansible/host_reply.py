@@ -9,27 +9,64 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Generic, Protocol
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 
 
 class HostFailed(KeyopsError):
     """The module failed on its host; ``result`` is what it returned."""
 
-    def __init__(self, result: dict) -> None:
+    def __init__(self, result: TaskResult) -> None:
         super().__init__(str(result.get("msg", "the module failed")))
         self.result = result
 
 
 @dataclass(frozen=True)
-class HostReply:
-    """What one call of the module on the host returned, verified against its digest."""
+class HostReply(Generic[ReplyT, RowT]):
+    """The reply to one call of the module on the host, verified against its digest.
+
+    Attributes:
+        raw: All return values of the module, to pass on as the task's result.
+    """
 
     changed: bool
-    results: list
-    relay: Any
-    raw: dict = field(repr=False)
+    results: list[RowT]
+    relay: ReplyT
+    raw: TaskResult = field(repr=False)
+
+    @property
+    def warnings(self) -> list[str]:
+        """The module's warnings."""
+        return list(self.raw.get("warnings") or [])
+
+
+#: A reply whose step is not known statically.
+AnyHostReply = HostReply[Any, Any]
+
+
+class SendStep(Protocol):
+    """The untyped transport to one host. Only code that forwards or batches steps uses it directly."""
+
+    def __call__(
+        self, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
+    ) -> AnyHostReply:
+        """Run the named step on the host; raise HostFailed if the module fails."""
+
+
+class CallStep(Protocol):
+    """The type of ``ControllerTask.call``, for code that needs the host but not the task."""
+
+    def __call__(
+        self,
+        step: Step[RequestT, ReplyT, RowT],
+        relay: RequestT,
+        predicting: bool = False,
+        **option_overrides: object,
+    ) -> HostReply[ReplyT, RowT]:
+        """Run the step on the host; raise HostFailed if the module fails."""
 
 
 @contextlib.contextmanager
@@ -44,7 +81,7 @@ def checked_form(what: str) -> Iterator[None]:
         ) from error
 
 
-def add_warnings(raw: Mapping[str, Any], more: Iterable[str]) -> dict:
+def add_warnings(raw: Mapping[str, Any], more: Iterable[str]) -> TaskResult:
     """What a module returned, with these warnings beside its own."""
     warnings = [*(raw.get("warnings") or []), *more]
     return {**raw, "warnings": warnings} if warnings else dict(raw)

@@ -114,7 +114,7 @@ class LifecycleAction(ModuleRunner):
     @staticmethod
     def process(task: ControllerTask) -> dict:
         """``run`` of the module's entry file. Modules that do all their work on the host need none."""
-        return dict(task.call(None).raw)
+        return dict(task.send(None).raw)
 
     def run(self, tmp: Any = None, task_vars: dict | None = None) -> dict:
         """Run the task; the module's docstring lists what happens here."""
@@ -190,7 +190,7 @@ class LifecycleAction(ModuleRunner):
             check_mode=bool(self._task.check_mode),
             host=host,
             actor=f"{getpass.getuser()}@{socket.gethostname()}",
-            call=guard.call if guard else call,
+            send=guard.call if guard else call,
             log_signing_key=signing_key,
             vaults=vaults,
             policy=params.get("policy"),

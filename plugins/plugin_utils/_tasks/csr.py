@@ -33,7 +33,7 @@ def run(task: ControllerTask, predicted: HostReply | None = None, confirmed: Map
 
         items = task.params["keys"]
         policy_enforcement.check_requests(task.policy, items, items)  # 1
-        predicted = predicted or task.call(None, predicting=True)
+        predicted = predicted or task.call(None, None, predicting=True)
         warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
     if predicted and ((task.check_mode and task.vault is None) or _is_settled(predicted)):
         return add_warnings(predicted.raw, warnings)
@@ -52,7 +52,7 @@ def _write_requests(task: ControllerTask, confirmed: Mapping[str, str] | None) -
         NotArchivedRefused: one is missing. That is an event in the vault's log.
     """
     if task.vault is None:
-        return task.call(None)
+        return task.call(None, None)
     reply = task.call("ask", {"confirmed": confirmed} if confirmed else None)
     unconfirmed = (reply.relay or {}).get("unconfirmed", [])
     if not unconfirmed:
@@ -63,7 +63,7 @@ def _write_requests(task: ControllerTask, confirmed: Mapping[str, str] | None) -
     if missing and not task.check_mode:
         with task.log.refusals_recorded("provision", [item["key_id"] for item in missing]):
             raise NotArchivedRefused("; ".join(messages))
-    reply = task.call(None)
+    reply = task.call(None, None)
     if missing:
         reply.raw["warnings"] = [*(reply.raw.get("warnings") or []), *messages]
     return reply

@@ -52,7 +52,7 @@ def run(task: ControllerTask) -> dict:
     if (request_id is None) == (keys is None):
         raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
     if request_id is None:
-        return _fail_if_wanted(task, dict(task.call(None).raw))
+        return _fail_if_wanted(task, dict(task.call(None, None).raw))
     if task.vault is None or task.params["seal"] is None:
         raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
     return _fail_if_wanted(task, _decrypt_requested(task, request_id))
@@ -89,7 +89,7 @@ def _decrypt_requested(task: ControllerTask, request_id: str) -> dict:
         detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
         task.log.write("recover_data", "success", used, detail)
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
-        task.call("close")
+        task.call("close", None)
     return add_warnings(reply.raw, [*warnings, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
 
 

@@ -54,7 +54,7 @@ def run(task: ControllerTask) -> dict:
     host_keys.require_known(host, task.hosts, bool(own or state), "host")
     search = _read_search(params, known_state)
     if params["found"] is not None and task.host == host and not params["finish"]:
-        task.call("check_vault", found=None)  # the first call of a task compares the vault with the receipts
+        task.call("check_vault", None, found=None)  # the first call of a task compares the vault with the receipts
     keys_to_remove = retiring_keys.select(search, own, params["expendable"])  # 1
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
@@ -146,7 +146,7 @@ def _remove_state(task: ControllerTask) -> bool:
     """Remove the host's state directory and its key locations, and return whether the host has changed."""
     changed = False
     if task.params["found"] is not None:
-        reply = task.call("remove_state", found=None)
+        reply = task.call("remove_state", None, found=None)
         changed = reply.changed
         for warning in reply.raw.get("warnings") or ():
             task.warn(warning)

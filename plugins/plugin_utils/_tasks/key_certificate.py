@@ -53,7 +53,7 @@ def run(task: ControllerTask, seen: HostReply | None = None) -> dict:
         HostFailed: an issuer has failed, or what it issued is refused; all other certificates are installed.
     """
     host_states.require_in_service(task.vault, task.host)
-    rows = _check_seen(seen or task.call("look"), len(task.params["keys"]))  # 1
+    rows = _check_seen(seen or task.call("look", None), len(task.params["keys"]))  # 1
     plans = [_plan(task, item, row) for item, row in zip(task.params["keys"], rows)]  # 2
     bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
     around = issuing.Surroundings(task.vault, task.playbook_dir, task.call)

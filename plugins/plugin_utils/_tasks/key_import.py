@@ -33,7 +33,7 @@ def run(task: ControllerTask) -> dict:
     with import_report.opened(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
-            plan = task.call("plan")  # 1
+            plan = task.call("plan", None)  # 1
         warnings += plan.raw.get("warnings") or []
         total = sum(len(group["lines"]) for group in plan.relay["groups"])
         done = 0
@@ -74,18 +74,18 @@ def _import_batch(
     if not keys:
         return rows, list(facts.raw.get("warnings") or [])
 
-    def call(step: str, relay: dict, keys: list[dict] = keys) -> HostReply:
+    def call(step: str, relay: dict, predicting: bool = False, keys: list[dict] = keys) -> HostReply:
         if step == "facts":
             return replace(facts, results=keys)
         if step in ("seal", "prove"):
             lines = {key["line"] for key in keys}
             needed = [group for group in groups if lines.intersection(group["lines"])]
             relay = {**relay, "state": state, "groups": needed, "lines": sorted(lines)}
-        return task.call(step, relay)
+        return task.send(step, relay)
 
     params = {**task.params, "keys": keys, "key_owner": "", "on_refusal": "skip"}
     owners = {key["key_id"]: key["owner"] for key in keys}
-    result = key_archive.run(replace(task, params=params, call=call), owners=owners)
+    result = key_archive.run(replace(task, params=params, send=call), owners=owners)
     items = iter(result["results"])
     return [{**row, **next(items)} if "key_id" in row and not row["error"] else row for row in rows], result["warnings"]
 

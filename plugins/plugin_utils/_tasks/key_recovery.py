@@ -49,7 +49,7 @@ def run(task: ControllerTask) -> dict:
     if back:
         task.log.write("recover", "success", back, f"request {request_id}")
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
-        task.call("close", keys=items)
+        task.call("close", None, keys=items)
     former = approving_agents.warn_of_former(task.vault, reply.results, known)
     former += [
         f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 
 def run(task: ControllerTask) -> dict:
     """The result of key_rotation."""
-    reply = task.call("look")
+    reply = task.call("look", None)
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     if task.params["state"] == "announced":
         return _announce(task, reply, rows)

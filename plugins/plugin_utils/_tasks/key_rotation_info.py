@@ -37,7 +37,7 @@ def run(task: ControllerTask) -> dict:
     """The result of key_rotation_info."""
     wish = _read_wish(task)
     host_states.require_in_service(task.vault, task.host)
-    reply = task.call("look")
+    reply = task.call("look", None)
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):

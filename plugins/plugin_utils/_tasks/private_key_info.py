@@ -28,7 +28,7 @@ _RECEIPTS, _PUBLIC_KEYS = 4, 3
 
 def run(task: ControllerTask) -> dict:
     """The module's result with no more rows than it may have."""
-    result = dict(task.call(None, spool=None).raw)
+    result = dict(task.call(None, None, spool=None).raw)
     bounds = dict(_list_bounds(task.params))
     omissions = []
     for name, most in bounds.items():

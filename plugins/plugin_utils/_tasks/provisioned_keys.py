@@ -53,7 +53,7 @@ def run(task: ControllerTask) -> dict:
     if task.expected is None:
         task = replace(task, expected={} if task.vault is None else places.find_expected(task.vault, task.host))
     belongs = sorted(lost_keys.find_belonging(task.vault, task.host, archived, task.expected).named)
-    host = HostPass(task.call, {module: task.params[option] for module, option in KEYS_OF.items()}, belongs)
+    host = HostPass(task.send, {module: task.params[option] for module, option in KEYS_OF.items()}, belongs)
     done: dict[str, dict] = {}
     _run_steps(task, host, done)
     if undelivered := _catch(host.finish):
@@ -105,7 +105,7 @@ def _run_module(task: ControllerTask, host: HostPass, module: str, entry: Callab
     if not host.items[module]:
         return _SKIPPED
     params = {**task.params, "keys": host.items[module], "presume_requests": task.check_mode}
-    return _catch(lambda: entry(replace(task, params=params, call=host.bind(module)), *known))
+    return _catch(lambda: entry(replace(task, params=params, send=host.bind(module)), *known))
 
 
 def _catch(work: Callable[[], dict | None]) -> dict:

@@ -18,7 +18,7 @@ def run(task: ControllerTask) -> dict:
     """The task's result; raises HostFailed, with ``results``, if a row has failed."""
     certificates = read_certificates(task.params["certificates"])
     try:
-        reply = task.call(None)
+        reply = task.call(None, None)
     except HostFailed as error:
         rows = [make_row(certificate, "failed", str(error)) for certificate in certificates]
         raise HostFailed({**error.result, "results": rows}) from error

@@ -39,7 +39,7 @@ def run(task: ControllerTask) -> dict:
 
 
 def _hand_over(task: ControllerTask, successor: Successor) -> dict:
-    own_id = task.call("identify").relay["agent_id"]
+    own_id = task.call("identify", None).relay["agent_id"]
     Members(task.vault).require_own(task.params["agent"], own_id)
     before = {
         share.place

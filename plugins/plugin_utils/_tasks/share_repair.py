@@ -88,7 +88,7 @@ def _make_pairs(task: ControllerTask, successor: Successor | NewGroup) -> list[_
     recipient_ids = members.resolve("recipient", task.params["recipient"]) - lost_ids
     if not recipient_ids:
         raise OptionError("recipient: is the lost agent; choose an agent who still has their keys")
-    own_id = task.call("identify").relay["agent_id"]
+    own_id = task.call("identify", None).relay["agent_id"]
     members.require_own(task.params["agent"], own_id)
     return [_Pair(task.vault, successor, own_id, lost, to) for lost in sorted(lost_ids) for to in sorted(recipient_ids)]
 

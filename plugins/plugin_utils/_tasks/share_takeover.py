@@ -43,7 +43,7 @@ def _take_over(task: ControllerTask) -> dict:
         raise OptionError(
             "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
         )
-    own_id = task.call("identify").relay["agent_id"]
+    own_id = task.call("identify", None).relay["agent_id"]
     take = _take_for_group if task.params["group"] else _take_from_predecessor
     return {**take(task, own_id), "agent_id": own_id}
 

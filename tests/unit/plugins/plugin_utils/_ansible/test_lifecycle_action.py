@@ -107,7 +107,7 @@ class TwoVaults(LifecycleAction):
         return {"results": [], "digest": digest_of([], None)}
 
     def process(self, task: ControllerTask) -> dict:
-        task.call(None)
+        task.send(None)
         return {name: vault and vault.name for name, vault in task.vaults.items()} | {"params": task.params}
 
 
@@ -184,7 +184,7 @@ class VaultFillsUp(TwoVaults):
 
     def process(self, task: ControllerTask) -> dict:
         for step in ("first", "second"):
-            task.call(step)
+            task.send(step)
         raise VaultFull("no room")
 
 

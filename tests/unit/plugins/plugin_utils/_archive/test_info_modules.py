@@ -71,7 +71,7 @@ def task(vault, **params):
     def call(*_arguments, **_keywords):
         raise AssertionError("nothing runs on a host")
 
-    return ControllerTask(params=params, vault=vault, check_mode=False, host="localhost", actor="ops", call=call)
+    return ControllerTask(params=params, vault=vault, check_mode=False, host="localhost", actor="ops", send=call)
 
 
 def looked_up(vault, **params):

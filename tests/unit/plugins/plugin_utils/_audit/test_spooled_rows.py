@@ -29,7 +29,7 @@ def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def _gather(sent: dict) -> dict:
-    def call(_step: None, **changed: object) -> HostReply:
+    def call(_step: None, _relay: None, _predicting: bool, **changed: object) -> HostReply:
         assert changed == {"spool": None}, "the option is the controller's"
         return HostReply(False, sent["results"], None, sent)
 

@@ -63,7 +63,7 @@ def run(server, *settings, check_mode=False, secret_id_of=None, readme=False):
 
     params = {"settings": list(settings), "secret_id_of": secret_id_of, "readme": readme}
     return vault_settings.run(
-        ControllerTask(params=params, vault=server, check_mode=check_mode, host="localhost", actor="ops", call=call)
+        ControllerTask(params=params, vault=server, check_mode=check_mode, host="localhost", actor="ops", send=call)
     )
 
 

@@ -1,0 +1,27 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options that name a recovery agent's own keys. They mirror the argument specs in _options.py."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class PostQuantumKeyOptions(TypedDict):
+    post_quantum_key: str | None
+    post_quantum_key_passphrase: str | None
+
+
+class AgentKeyOptions(PostQuantumKeyOptions):
+    agent: str
+    encryption_key: str
+    encryption_key_passphrase: str | None
+    encryption_key_pin: str | None
+    signing_key: str
+    signing_key_passphrase: str | None
+    signing_key_pin: str | None
+    wrapping_key: str | None
+    wrapping_key_passphrase: str | None
+    wrapping_key_pin: str | None

@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and return values that many modules share. They mirror the argument specs in _options.py."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+#: An argument spec, or the suboptions of one option, in Ansible's format.
+ArgumentSpec = dict[str, Any]
+#: The return values of a task, as Ansible receives them.
+TaskResult = dict[str, Any]
+
+
+class Diff(TypedDict):
+    """One entry of the output of ``--diff``."""
+
+    before_header: str
+    after_header: str
+    before: object
+    after: object
+
+
+class StateDirOptions(TypedDict):
+    state_dir: str | None
+
+
+class PolicyOptions(TypedDict):
+    policy: object
+
+
+class AgentOption(TypedDict):
+    """An agent of a recovery group, or the option ``successor``."""
+
+    name: str
+    encryption_certificate: str
+    signing_certificate: str
+    wrapping_certificate: str | None
+    post_quantum_certificate: str | None
+
+
+class GroupOption(TypedDict):
+    """An item of ``recovery_groups``."""
+
+    name: str
+    threshold: int
+    lost: list[str] | None
+    successors: dict[str, str | None] | None
+    recipient: str | None
+    prover: str | None
+    agents: list[AgentOption]
+
+
+class RecoveryGroupOptions(TypedDict):
+    recovery_groups: list[GroupOption] | None
+    minimum_threshold: int
+
+
+class ExistingKeyItem(TypedDict):
+    """The members of an item of ``keys`` that locate and decrypt a key."""
+
+    key: str
+    passphrase: str | None

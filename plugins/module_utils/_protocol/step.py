@@ -1,0 +1,31 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare a step: one call of a module on a host, with the types of what crosses the boundary.
+
+The other files in this directory declare, for the module of the same name, its options, steps, relays and result rows.
+Ansible ships them to hosts, so they contain declarations only. Hosts run Python 3.9 without ``typing_extensions``:
+members that may be absent go in a base class with ``total=False``.
+
+The types are not checked at run time. The receiver must still validate what it cannot trust.
+"""
+
+from __future__ import annotations
+
+from typing import Generic, TypeVar
+
+RequestT = TypeVar("RequestT")
+ReplyT = TypeVar("ReplyT")
+RowT = TypeVar("RowT")
+
+
+class Step(Generic[RequestT, ReplyT, RowT]):
+    """A step, typed by the relay to the host, the relay from the host and the result row; each may be ``None``.
+
+    Attributes:
+        name: The value of the internal option ``step``, or None for the module's default step.
+    """
+
+    def __init__(self, name: str | None) -> None:
+        self.name = name

@@ -1,0 +1,53 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The TypedDicts in module_utils/_protocol agree with the modules' argument specs."""
+
+from __future__ import annotations
+
+import importlib
+import typing
+from pathlib import Path
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+
+PLUGINS = Path(__file__).parents[2] / "plugins"
+PREFIX = "ansible_collections.keyops.lifecycle.plugins"
+MODULES = sorted(path.stem for path in (PLUGINS / "modules").glob("*.py"))
+
+
+def find_typed_dict(annotation):
+    """Return the TypedDict in an annotation such as ``list[Item] | None``, or None."""
+    if typing.is_typeddict(annotation):
+        return annotation
+    for argument in typing.get_args(annotation):
+        found = find_typed_dict(argument)
+        if found is not None:
+            return found
+    return None
+
+
+def check_members(declared, spec, path):
+    members = typing.get_type_hints(declared)
+    # The action opens the vaults and removes their options.
+    expected = set(spec) - set(_options.list_vaults(spec))
+    assert set(members) == expected, path
+    for name, annotation in members.items():
+        option = spec[name]
+        if "options" in option:
+            nested = find_typed_dict(annotation)
+            assert nested is not None, f"{path}.{name} has suboptions, so it needs a TypedDict"
+            check_members(nested, option["options"], f"{path}.{name}")
+        may_be_none = not option.get("required") and option.get("default") is None
+        allows_none = annotation in (object, typing.Any) or type(None) in typing.get_args(annotation)
+        assert allows_none or not may_be_none, f"{path}.{name} is None if the user omits it"
+
+
+@pytest.mark.parametrize("module", MODULES)
+def test_declared_options_match_the_argument_spec(module):
+    spec = importlib.import_module(f"{PREFIX}.modules.{module}").ARGUMENT_SPEC
+    protocol = importlib.import_module(f"{PREFIX}.module_utils._protocol.{module}")
+    check_members(protocol.Options, spec, module)
