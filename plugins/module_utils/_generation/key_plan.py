@@ -33,9 +33,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 
 #: Options that only keys on tokens have, and those that only key files have; each with the values that ask for nothing.
-_OF_TOKENS: dict = {
+_OF_TOKENS: dict[str, list[object]] = {
     "pin": [None],
     "archive": ["possible"],
     "unwrap": [False],
@@ -43,7 +44,7 @@ _OF_TOKENS: dict = {
     "accept_findings": [[]],
     "sealed": [True],
 }
-_OF_FILES: dict = {"passphrase": [None], "mode": [None, "0600"], "owner": [None], "group": [None]}
+_OF_FILES: dict[str, list[object]] = {"passphrase": [None], "mode": [None, "0600"], "owner": [None], "group": [None]}
 
 
 @dataclass(frozen=True)
@@ -141,7 +142,7 @@ class Decision:
         return self.existing
 
 
-def read_wishes(items: Sequence[dict]) -> list[Wish]:
+def read_wishes(items: Sequence[KeyItem]) -> list[Wish]:
     """The checked items of the option ``keys``.
 
     Raises:
@@ -171,7 +172,7 @@ def _identify_place(wish: Wish) -> object:
     return os.path.join(os.path.realpath(folder), name)
 
 
-def _read_wish(item: dict) -> Wish:
+def _read_wish(item: KeyItem) -> Wish:
     named = reference.parse(item["key"])
     if item["state"] == "present":
         if item["usage"] is None:
@@ -184,8 +185,8 @@ def _read_wish(item: dict) -> Wish:
     check_new_passphrase(item["passphrase"])
     if item["certificate"] and not os.path.isabs(item["certificate"]):
         raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")
-    same = ("key", "state", "regenerate", "passphrase", "owner", "group", "destroy_unarchived", "lost")
     return Wish(
+        key=item["key"],
         path=named.path,
         usage=item["usage"] or "",
         algorithm=item["algorithm"] or "",
@@ -194,11 +195,17 @@ def _read_wish(item: dict) -> Wish:
         certificate=item["certificate"],
         is_bundle=key_bundles.is_wanted(item),
         certificates=tuple(item["certificates"]),
-        **{name: item[name] for name in same},
+        state=item["state"],
+        regenerate=item["regenerate"],
+        passphrase=item["passphrase"],
+        owner=item["owner"],
+        group=item["group"],
+        destroy_unarchived=item["destroy_unarchived"],
+        lost=item["lost"],
     )
 
 
-def _read_token_wish(item: dict, uri: Any) -> Any:
+def _read_token_wish(item: KeyItem, uri: Any) -> Any:
     # Not at the top: keys in files need nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_options
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 import grp
 import os
 import pwd
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import Decision, ExistingKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
@@ -19,6 +20,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     choose_next_protection,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import (
+    KeyDescription,
+    ProvisionReply,
+    Row,
+)
 
 #: What the result calls that which was decided.
 _WORDS = {
@@ -30,17 +37,27 @@ _WORDS = {
     "none": "absent",
     "lose": "lost",
 }
-_NOTHING = dict.fromkeys(("key_id", "algorithm", "usage", "public_key", "encrypted", "mode", "owner", "group"))
+_NOTHING = KeyDescription(
+    key_id=None, algorithm=None, usage=None, public_key=None, encrypted=None, mode=None, owner=None, group=None
+)
 _DIFF = ("key_id", "algorithm", "usage", "encrypted", "mode", "owner", "group", "object_id")
+
+
+class _Protection(TypedDict):
+    """The predicted octal mode, owner and group of a key file."""
+
+    mode: str
+    owner: str
+    group: str
 
 
 @dataclass(frozen=True)
 class Outcome:
     """One key's result row, and its facts before and after for the diff."""
 
-    row: dict
-    before: dict
-    after: dict
+    row: Row
+    before: dict[str, object]
+    after: dict[str, object]
 
 
 def report_done(decision: Decision, existing: ExistingKey | None) -> Outcome:
@@ -53,23 +70,31 @@ def report_predicted(decision: Decision) -> Outcome:
     if decision.action not in ("create", "replace", "adjust"):
         return _make_outcome(decision, _describe_key(decision.existing))
     before = _describe_key(decision.existing)
-    return _make_outcome(decision, {**before, **_predict_facts(decision, before)})
+    return _make_outcome(decision, _predict_facts(decision, before))
 
 
-def _predict_facts(decision: Decision, before: dict) -> dict:
+def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription:
     wish = decision.wish
-    after: dict = {}
+    after = before.copy()
     if decision.action != "adjust":
-        after.update(key_id=None, public_key=None, algorithm=wish.new_algorithm, usage=wish.usage)
+        after["key_id"] = None
+        after["public_key"] = None
+        after["algorithm"] = wish.new_algorithm
+        after["usage"] = wish.usage
     if wish.token is not None:
         object_id = wish.token.uri.object_id
-        return {**after, "object_id": object_id.hex() if object_id else None}
+        after["object_id"] = object_id.hex() if object_id else None
+        return after
     if decision.action != "adjust":
         after["encrypted"] = wish.passphrase is not None
-    return {**after, **_predict_protection(decision)}
+    protection = _predict_protection(decision)
+    after["mode"] = protection["mode"]
+    after["owner"] = protection["owner"]
+    after["group"] = protection["group"]
+    return after
 
 
-def _predict_protection(decision: Decision) -> dict:
+def _predict_protection(decision: Decision) -> _Protection:
     wish = decision.wish
     file = decision.existing.file if decision.existing else None
     if file is None:
@@ -88,15 +113,15 @@ def _predict_protection(decision: Decision) -> dict:
     return {"mode": f"{mode:04o}", "owner": wish.owner or owner, "group": wish.group or group}
 
 
-def report_unchanged(decision: Decision) -> dict:
+def report_unchanged(decision: Decision) -> Row:
     """The row of a key when nothing was done yet."""
     return _make_row(decision, _describe_key(decision.existing), "none" if decision.existing is None else "keep")
 
 
-def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult:
+def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
     """The result of all keys."""
     rows = [outcome.row for outcome in outcomes]
-    diff = [
+    diff: list[Diff] = [
         {
             "before_header": outcome.row["key"],
             "after_header": outcome.row["key"],
@@ -109,34 +134,37 @@ def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult:
     return FlowResult(any(row["changed"] for row in rows), rows, diff=diff, warnings=warnings)
 
 
-def _make_outcome(decision: Decision, facts: dict) -> Outcome:
+def _make_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
     before = {} if decision.existing is None else _show(_describe_key(decision.existing))
     after = {} if decision.action in ("remove", "none", "lose") else _show(facts)
     return Outcome(_make_row(decision, facts, decision.action), before, after)
 
 
-def _make_row(decision: Decision, facts: dict, action: str) -> dict:
+def _make_row(decision: Decision, facts: KeyDescription, action: str) -> Row:
     changed = action not in ("keep", "none", "lose")
     state = decision.wish.state
     return {"key": decision.wish.key, "state": state, "changed": changed, "action": _WORDS[action], **facts}
 
 
-def _describe_key(existing: ExistingKey | None) -> dict:
+def _describe_key(existing: ExistingKey | None) -> KeyDescription:
+    facts = _NOTHING.copy()
     if existing is None:
-        return dict(_NOTHING)
-    facts = {
-        "key_id": existing.facts.key_id,
-        "algorithm": existing.facts.algorithm,
-        "usage": existing.usage,
-        "public_key": pem.write("PUBLIC KEY", existing.facts.public_key).decode("ascii"),
-        "encrypted": existing.encrypted,
-    }
+        return facts
+    facts["key_id"] = existing.facts.key_id
+    facts["algorithm"] = existing.facts.algorithm
+    facts["usage"] = existing.usage
+    facts["public_key"] = pem.write("PUBLIC KEY", existing.facts.public_key).decode("ascii")
+    facts["encrypted"] = existing.encrypted
     if existing.file is None:
-        return {**_NOTHING, **facts, "object_id": existing.token.private.object_id}
-    return {**facts, "mode": f"{existing.file.mode:04o}", "owner": existing.file.owner, "group": existing.file.group}
+        facts["object_id"] = existing.token.private.object_id
+        return facts
+    facts["mode"] = f"{existing.file.mode:04o}"
+    facts["owner"] = existing.file.owner
+    facts["group"] = existing.file.group
+    return facts
 
 
-def _show(facts: dict) -> dict:
+def _show(facts: Mapping[str, object]) -> dict[str, object]:
     return {name: facts[name] for name in _DIFF if name in facts}
 
 

@@ -7,10 +7,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, USUAL
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.kept_requests import check_request
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
@@ -33,12 +36,12 @@ class TokenWish:
     pin: str = field(repr=False)
     archive: str
     unwrap: bool
-    request: dict | None = field(compare=False)
+    request: RequestOptions | None = field(compare=False)
     accept_findings: tuple[str, ...]
     sealed: bool = True
 
 
-def read(item: dict, uri: TokenUri) -> TokenWish:
+def read(item: KeyItem, uri: TokenUri) -> TokenWish:
     """The checked options of one item.
 
     Raises:
@@ -60,6 +63,7 @@ def read(item: dict, uri: TokenUri) -> TokenWish:
         raise OptionError(f"accept_findings: {unknown[0]!r} is not a check of the probe; the checks are {known}")
     request = item.get("request")
     if request is not None and item["state"] == "present":
+        usage = cast(str, usage)  # key_plan.py has checked that a present key has one
         check_request(request, usage, item["algorithm"] or USUAL[usage])
     sealed = item.get("sealed", True)
     if not sealed and usage in NONSIGNING:

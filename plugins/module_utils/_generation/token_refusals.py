@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -26,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_halves
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
@@ -118,7 +120,7 @@ def _list_private_keys(token: OpenToken) -> list[TokenObject]:
     raise AssertionError("the last look ends or raises")
 
 
-def list_others(token: OpenToken, mine: dict) -> list[TokenObject]:
+def list_others(token: OpenToken, mine: Mapping[str, tuple[Wish, Pair]]) -> list[TokenObject]:
     """For each label of new pairs, one private key of this label that is another one."""
     if not mine:
         return []

@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -25,7 +25,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 _PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
 
 
-def is_wanted(item: Mapping) -> bool:
+class KeyItem(TypedDict):
+    """An item with a key, and optionally a certificate."""
+
+    key: str
+    certificate: str | None
+
+
+class CertificateItem(TypedDict):
+    """An item with a certificate, and optionally a key."""
+
+    key: str | None
+    certificate: str
+
+
+def is_wanted(item: KeyItem | CertificateItem) -> bool:
     """Whether an item keeps its certificate in the key's own file."""
     key = item.get("key")
     certificate = item.get("certificate")

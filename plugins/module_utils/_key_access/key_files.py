@@ -105,7 +105,7 @@ def choose_next_protection(
     group: str | None,
     new_mode: int = NEW_MODE,
     widest: int = WIDEST_MODE,
-) -> dict:
+) -> safe_files.Protection:
     """Mode, owner and group of a file that is written: as named, else as the file in its place has them.
 
     But not more than ``widest``: a new key is not open to everybody because the old one was. Without an old file the

@@ -8,20 +8,31 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from typing import Any
+from typing import Any, TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
+    AgentKeyOptions,
+    PostQuantumKeyOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 
 _NAME = "post-quantum.key"
 
 
+class _ExtraOptions(TypedDict, total=False):
+    """The options that only some callers have: ``key_ring`` comes from keyops-agent."""
+
+    allow_file: bool
+    key_ring: personal_keys.KeyRing | None
+
+
 @contextmanager
-def opened(params: dict) -> Iterator[release.AgentKeys]:
+def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
     """The agent's keys. Those on tokens can be used within the block only.
 
     Raises:
@@ -32,11 +43,11 @@ def opened(params: dict) -> Iterator[release.AgentKeys]:
     load = choose_post_quantum_key(params, "encryption_key")
     with ExitStack() as stack:
         keys = stack.enter_context(personal_keys.opened(params, options))
-        more = {"allow_file": params.get("allow_file", False), "load_post_quantum_key": load}
-        yield release.read_agent_keys(params["agent"], *keys, **more)
+        allow_file = cast(_ExtraOptions, params).get("allow_file", False)
+        yield release.read_agent_keys(params["agent"], *keys, allow_file=allow_file, load_post_quantum_key=load)
 
 
-def choose_post_quantum_key(params: dict, other: str) -> Callable[[], Any] | None:
+def choose_post_quantum_key(params: PostQuantumKeyOptions, other: str) -> Callable[[], Any] | None:
     """What loads the ML-KEM key object, once; None for an agent without such a key.
 
     Args:
@@ -45,12 +56,14 @@ def choose_post_quantum_key(params: dict, other: str) -> Callable[[], Any] | Non
     """
     path = params["post_quantum_key"]
     passphrase = params["post_quantum_key_passphrase"]
-    if path is None and not reference.is_token(params[other]):
-        beside = os.path.join(os.path.dirname(reference.parse_path(params[other]).path), _NAME)
+    by_name: Mapping[str, Any] = params  # the caller chooses the other option
+    if path is None and not reference.is_token(by_name[other]):
+        beside = os.path.join(os.path.dirname(reference.parse_path(by_name[other]).path), _NAME)
         path = beside if os.path.lexists(beside) else None
-    passphrase = params[f"{other}_passphrase"] if passphrase is None else passphrase
+    passphrase = by_name[f"{other}_passphrase"] if passphrase is None else passphrase
     load = functools.cache(functools.partial(_load_post_quantum_key, path, passphrase)) if path else None
-    return params["key_ring"].keys.setdefault("post_quantum_key", load) if params.get("key_ring") else load
+    ring = cast(_ExtraOptions, params).get("key_ring")
+    return ring.keys.setdefault("post_quantum_key", load) if ring else load
 
 
 def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:

@@ -176,7 +176,7 @@ class OpenTokens:
         self._lock_in = lock_in
         self._missing_ok = missing_ok
         self._of: dict[str, OpenToken] = {}
-        self._known: dict[tuple, OpenToken] = {}
+        self._known: dict[tuple[str | None, ...], OpenToken] = {}
         self.all: list[OpenToken] = []
         self._stack = contextlib.ExitStack()
 

@@ -10,7 +10,7 @@ token. Keys on tokens can be used within the block only, and the token does what
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from typing import Any
@@ -29,7 +29,7 @@ class KeyRing(ExitStack):
 
 
 @contextmanager
-def opened(params: dict, options: Sequence[str], lock_in: str | None = None) -> Iterator[list[Any]]:
+def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | None = None) -> Iterator[list[Any]]:
     """The key objects of these options, in their order.
 
     Args:
@@ -63,7 +63,7 @@ def opened(params: dict, options: Sequence[str], lock_in: str | None = None) -> 
         yield [keys[name] for name in options]
 
 
-def _read_files(params: dict, names: Sequence[str]) -> dict[str, Any]:
+def _read_files(params: Mapping[str, Any], names: Sequence[str]) -> dict[str, Any]:
     """The keys in files, by option. The error is that of the first file that has one."""
     # Nearly all of the time goes into stretching each file's passphrase, so each has a core for itself.
     with ThreadPoolExecutor(max(len(names), 1)) as pool:
@@ -71,7 +71,7 @@ def _read_files(params: dict, names: Sequence[str]) -> dict[str, Any]:
         return dict(zip(names, keys))
 
 
-def _check(params: dict, name: str, on_token: bool) -> None:
+def _check(params: Mapping[str, Any], name: str, on_token: bool) -> None:
     if on_token and params[f"{name}_passphrase"] is not None:
         raise OptionError(f"{name}_passphrase: {name} is a key on a token, which takes a PIN: give {name}_pin")
     if not on_token and params.get(f"{name}_pin") is not None:

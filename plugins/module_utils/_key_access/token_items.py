@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from typing import TypedDict, cast
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
@@ -14,7 +16,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
 
-def read_token(item: dict) -> tuple[TokenUri, str | None]:
+class TokenItem(TypedDict):
+    """An item of the option ``tokens``."""
+
+    uri: str
+    pin: str | None
+
+
+class _ProbeOption(TypedDict, total=False):
+    """The member that only the items of hsm_info have."""
+
+    probe: bool
+
+
+def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
     """What one item of the option ``tokens`` names, and the PIN.
 
     Raises:
@@ -28,7 +43,7 @@ def read_token(item: dict) -> tuple[TokenUri, str | None]:
     if item["pin"] is not None and named.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
     pin = session.read_pin_file(named.pin_file) if named.pin_file else item["pin"]
-    if item.get("probe") and pin is None:
+    if cast(_ProbeOption, item).get("probe") and pin is None:
         raise OptionError("probe: it needs the user PIN; give pin, or a pin-source in the URI")
     if pin is not None and not any(getattr(named, part) for part in TOKEN_PARTS):
         raise OptionError("pin: it applies to a single token; name that token in the URI by token= or serial=")

@@ -10,8 +10,7 @@ that no rotation on this host has noted (rotation_notes.py).
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, StateError
@@ -19,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, PredecessorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_notes
 
@@ -27,7 +27,7 @@ HOW_TO_REMOVE = (
 )
 
 
-def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Iterator[dict]:
+def make_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
     """One per predecessor; ``replaced`` is None, and a warning says so, where no rotation on this host noted it."""
     noted = rotation_notes.read(state_dir, path)
     for old, stem in names.list_olds(item):
@@ -49,7 +49,7 @@ def make_rows(path: str, item: dict, state_dir: str, warnings: list[str]) -> Ite
         }
 
 
-def inspect_removal(facts: KeyFacts, key: str, item: Mapping[str, Any], state_dir: str) -> key_removal.Removal:
+def inspect_removal(facts: KeyFacts, key: str, item: KeyItem, state_dir: str) -> key_removal.Removal:
     """Evaluate the removal of a replaced key.
 
     Args:
@@ -60,7 +60,7 @@ def inspect_removal(facts: KeyFacts, key: str, item: Mapping[str, Any], state_di
     paths = [key, item["key"]]
     if reference.is_token(key):
         # On a token, an old signing key may be destroyed at the switch, before its certificate gets another name.
-        certificates += [item[option] for option in ("certificate", "request") if item[option]]
+        certificates += [path for path in (item["certificate"], item["request"]) if path]
         paths = []
     candidate = key_removal.Candidate(key, facts, item["usage"], paths, certificates)
     try:

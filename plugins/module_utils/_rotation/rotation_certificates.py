@@ -11,6 +11,7 @@ file is still the one that was validated, and first converts it to PEM if necess
 from __future__ import annotations
 
 import re
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
@@ -24,6 +25,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import path_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    CertificateVerdict,
+    CurrentCertificate,
+    KeyItem,
+    NextCertificate,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
 
 #: A block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
@@ -32,12 +39,18 @@ _PLAIN = re.compile(
 )
 
 
-def locate_next(item: dict) -> str:
+class SwitchItem(KeyItem, total=False):
+    """An item of ``keys``, to which rotation_relay.py adds the controller's verdict in the step ``switch``."""
+
+    verdict: CertificateVerdict
+
+
+def locate_next(item: KeyItem) -> str:
     """Where the successor's certificate is expected."""
     return names.next_of(names.aside(item, "certificate"))
 
 
-def find_problem(item: dict) -> str | None:
+def find_problem(item: KeyItem) -> str | None:
     """Why the successor must wait for a certificate, or None. In the step ``switch`` the item has a ``verdict``."""
     if not item["certificate"]:
         return None
@@ -45,37 +58,40 @@ def find_problem(item: dict) -> str | None:
     found = certificate_files.read(path)
     if found is None:
         return f"{path}: there is no certificate"
-    if "verdict" in item and item["verdict"].get("digest") != found.digest:
+    verdict = cast(SwitchItem, item).get("verdict")
+    if verdict is None:
+        return None
+    if verdict.get("digest") != found.digest:
         return f"{path}: the file changed after it was validated; run again"
-    return item.get("verdict", {}).get("problem")
+    return verdict.get("problem")
 
 
-def describe_next(item: dict, key_id: str) -> dict[str, str]:
+def describe_next(item: KeyItem, key_id: str) -> NextCertificate:
     """The successor's certificate and CSR, for the controller."""
     path = locate_next(item)
     reply = certificate_files.read_reply(path)
     if reply is None:
-        return {
-            **dict.fromkeys(("certificate", "digest", "request", "unused"), ""),
-            "problem": f"{path}: there is no certificate",
-        }
+        problem = f"{path}: there is no certificate"
+        return NextCertificate(certificate="", digest="", request="", unused="", problem=problem)
     found = reply.keep_path(key_id)
     request = certificate_files.read(names.next_of(names.aside(item, "request"))) if item["request"] else None
     problem = found.problem
     if not problem and not _is_plain(found) and pem.names_private_key(found.file.content):
         problem = f"{path}: it needs reordering or conversion, which is not done because it also holds a private key"
-    texts = {"certificate": found.text, "request": request.text if request else ""}
     return {
-        **texts,
+        "certificate": found.text,
+        "request": request.text if request else "",
         "digest": found.digest,
         "problem": problem,
         "unused": ca_replies.name_unused(reply.parts, found.parts),
     }
 
 
-def convert_next(item: dict, key_id: str) -> None:
+def convert_next(item: KeyItem, key_id: str) -> None:
     """Rewrite the successor's certificate as PEM with its chain, or as DER if the one in use is DER."""
-    reply = certificate_files.read_reply(locate_next(item)) if item["certificate"] else None
+    if not item["certificate"]:
+        return
+    reply = certificate_files.read_reply(locate_next(item))
     if reply is None:
         return
     found = reply.keep_path(key_id)
@@ -87,22 +103,26 @@ def convert_next(item: dict, key_id: str) -> None:
     safe_files.replace(safe_files.NewFile(locate_next(item), content, **protection))
 
 
-def describe_current(item: dict, key_id: str | None, state_dir: str) -> dict[str, str | None]:
+def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
     """``not_before``, ``not_after`` and ``issuer_id`` of the certificate in use; None where they are not known.
 
     For an ACME issuer, ``leaf`` is its DER in hexadecimal.
     """
     found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
     if found is None or not found.certificates or found.certificates[0].key_id != key_id:
-        return dict.fromkeys(("not_before", "not_after", "issuer_id", "leaf"))
+        return CurrentCertificate(not_before=None, not_after=None, issuer_id=None, leaf=None)
     shown = describe.describe_certificate(found.certificates[0])
     note = installed_certificates.read_note(state_dir, found)
     leaf = found.certificates[0].der.hex() if item["acme"] else None
-    validity = {name: shown[name] for name in ("not_before", "not_after")}
-    return {**validity, "issuer_id": note and note.issuer_id, "leaf": leaf}
+    return CurrentCertificate(
+        not_before=shown["not_before"],
+        not_after=shown["not_after"],
+        issuer_id=note.issuer_id if note else None,
+        leaf=leaf,
+    )
 
 
-def bundle_next(item: dict, old_key_id: str) -> None:
+def bundle_next(item: KeyItem, old_key_id: str) -> None:
     """Rewrite the successor as a file like the one in use, with its certificate; keep the old certificate as PEM."""
     path = names.next_of(names.aside(item, "key"))
     passphrase = item["passphrase"]
@@ -121,7 +141,7 @@ def bundle_next(item: dict, old_key_id: str) -> None:
     safe_files.replace_all([safe_files.NewFile(path, content)], [key])
 
 
-def warn_of_dropped_names(item: dict) -> list[str]:
+def warn_of_dropped_names(item: KeyItem) -> list[str]:
     """A warning if the successor's certificate lacks a subject alternative name of the one in use."""
     old = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
     new = certificate_files.read(locate_next(item)) if old else None

@@ -24,7 +24,7 @@ import stat
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
-from typing import Any
+from typing import Any, Literal, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -40,6 +40,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 _FORMAT = "keyops-rotation/1"
 _FIELDS = {"key": str, "key_id": str, "old_key_id": str}
 _OLD = re.compile(r"[0-9a-f]{16}")
+
+
+#: The options of an item that name a file.
+FileOption = Literal["key", "certificate", "request"]
+
+
+class KeyPaths(TypedDict):
+    """The members of an item that locate its key and its certificate."""
+
+    key: str
+    certificate: str | None
+    rotation_dir: str | None
+
+
+class RotationPaths(KeyPaths):
+    """The members of an item that locate its key, its certificate and its CSR."""
+
+    request: str | None
 
 
 @dataclass(frozen=True)
@@ -61,42 +79,56 @@ def old_of(path: str, key_id: str) -> str:
     return f"{path}.{key_id[:16]}"
 
 
-def aside(item: Mapping, option: str) -> str:
+def get_path(item: KeyPaths, option: FileOption) -> str:
+    """Return the path in one of the item's options. The caller has checked that the option is set."""
+    paths: Mapping[str, Any] = item
+    return paths[option]
+
+
+def aside(item: KeyPaths, option: FileOption) -> str:
     """What ``next_of`` and ``old_of`` extend for the ``key``, ``certificate`` or ``request`` of an item."""
-    path = os.path.normpath(item[option])
+    path = os.path.normpath(get_path(item, option))
     if option == "certificate" and key_bundles.is_wanted(item):
         path += ".crt"
-    if not item.get("rotation_dir"):
+    rotation_dir = item.get("rotation_dir")
+    if not rotation_dir:
         return path
     parent, name = os.path.split(path)
-    return os.path.join(os.path.normpath(item["rotation_dir"]), f"{os.path.basename(parent)}_{name}")
+    return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(parent)}_{name}")
 
 
-def list_public(item: Mapping) -> list[str]:
+def list_public(item: RotationPaths) -> list[FileOption]:
     """Which of ``certificate`` and ``request`` are files of their own."""
-    options = ("request",) if key_bundles.is_wanted(item) else ("certificate", "request")
+    options: Sequence[FileOption] = ("request",) if key_bundles.is_wanted(item) else ("certificate", "request")
     return [option for option in options if item[option]]
 
 
-def list_old_public_files(item: Mapping[str, Any], key_id: str) -> list[str]:
+def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
     """Return the paths at which the certificate and the CSR of a predecessor may be."""
+    options: Sequence[FileOption] = ("certificate", "request")
+    members: Mapping[str, object] = item  # the items of key_archive have no ``request``
     paths = []
     for rotation_dir in dict.fromkeys([item.get("rotation_dir"), None]):
-        located = {**item, "rotation_dir": rotation_dir}
-        paths += [old_of(aside(located, option), key_id) for option in ("certificate", "request") if item.get(option)]
+        located: KeyPaths = {**item, "rotation_dir": rotation_dir}
+        paths += [old_of(aside(located, option), key_id) for option in options if members.get(option)]
     return paths
 
 
-def check_directories(items: Sequence[Mapping]) -> None:
+def check_directories(items: Sequence[RotationPaths]) -> None:
     """Raise OptionError unless each file has a name of its own in its ``rotation_dir``, and can be renamed there."""
     taken: dict[str, str] = {}
-    for item in (item for item in items if item["rotation_dir"]):
+    for item in items:
+        if not item["rotation_dir"]:
+            continue
         directory = os.path.normpath(item["rotation_dir"])
         existing = directory if os.path.lexists(directory) else os.path.dirname(directory)
         if not os.path.isabs(directory) or not os.path.isdir(existing):
             raise OptionError(f"rotation_dir: {directory} is not the absolute path of a directory whose parent exists")
-        for option in (*list_public(item), *(["key"] if os.path.isabs(item["key"]) else [])):
-            path = item[option]
+        options = list_public(item)
+        if os.path.isabs(item["key"]):
+            options.append("key")
+        for option in options:
+            path = get_path(item, option)
             if taken.setdefault(aside(item, option), path) != path:
                 raise OptionError(f"rotation_dir: {path} and {taken[aside(item, option)]} need different directories")
             if os.path.lexists(path) and os.stat(os.path.dirname(path)).st_dev != os.stat(existing).st_dev:
@@ -106,7 +138,7 @@ def check_directories(items: Sequence[Mapping]) -> None:
                 )
 
 
-def list_olds(item: Mapping) -> list[tuple[str, str]]:
+def list_olds(item: KeyPaths) -> list[tuple[str, str]]:
     """Files with the names of predecessors, each with the path that it extends; predecessors.py says which are."""
     paths = dict.fromkeys((os.path.normpath(item["key"]), aside(item, "key")))
     return [(old, path) for path in paths for old in _list_olds(path)]
@@ -209,18 +241,19 @@ def keep(path: str, name: str) -> None:
             os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
 
 
-def keep_public(item: Mapping, old_key_id: str) -> None:
+def keep_public(item: RotationPaths, old_key_id: str) -> None:
     """Give certificate and request the second names under which they stay."""
     for option in list_public(item):
-        if os.path.lexists(item[option]):
-            keep(item[option], old_of(aside(item, option), old_key_id))
+        path = get_path(item, option)
+        if os.path.lexists(path):
+            keep(path, old_of(aside(item, option), old_key_id))
 
 
-def move_public(item: Mapping) -> None:
+def move_public(item: RotationPaths) -> None:
     """Give the successor's certificate and request their names, unless they have them."""
     for option in list_public(item):
         if os.path.lexists(next_of(aside(item, option))):
-            move(next_of(aside(item, option)), item[option])
+            move(next_of(aside(item, option)), get_path(item, option))
     if key_bundles.is_wanted(item):
         safe_files.remove(next_of(aside(item, "certificate")))
 

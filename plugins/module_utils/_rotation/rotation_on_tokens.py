@@ -17,7 +17,7 @@ certificate and the request are files, with the same endings.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     named,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
     rotation_certificates,
@@ -63,7 +64,7 @@ class _Key:
         problem: why the successor does not take its place yet, or None.
     """
 
-    item: dict = field(repr=False)
+    item: protocol.KeyItem = field(repr=False)
     label: str
     token: OpenToken | None
     now: TokenObject | None = None
@@ -92,24 +93,27 @@ class _Key:
         return "current" if self.now else "missing"
 
 
-def run(items: Sequence[dict], task: HostTask, state_dir: str, warnings: list[str]) -> list[dict]:
+def run(
+    items: Sequence[protocol.KeyItem], task: HostTask[protocol.RotationOptions], state_dir: str, warnings: list[str]
+) -> Sequence[protocol.LookRow | protocol.Row]:
     """The rows of one step for keys on tokens; see key_rotation.py for steps and relays."""
     asked = [_read_item(item) for item in items]
     with OpenTokens(asked, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
             token.survey(in_full=True)
-            _set_aside_parts(token, removes=task.step == "switch")
+            _set_aside_parts(token, removes=task.step == protocol.SWITCH.name)
         keys = []
         for item in items:
             with named(item["key"]):
                 keys.append(_look(item, tokens.of(item["key"]), state_dir))
-        if task.step == "look":
+        if task.step == protocol.LOOK.name:
             return [_make_row(key, state_dir, warnings) for key in keys]
-        if task.step == "switch":
+        if task.step == protocol.SWITCH.name:
             for key in keys:
-                _check_may_switch(key, state_dir, task.relay["confirmed"])
+                _check_may_switch(key, state_dir, task.read_relay(protocol.SWITCH)["confirmed"])
             return [_switch(key, state_dir) for key in keys]
-        return [_finish(key, state_dir, task.relay["recorded"], warnings) for key in keys]
+        request = task.read_relay(protocol.ANNOUNCED)
+        return [_finish(key, state_dir, request["recorded"], warnings) for key in keys]
 
 
 def _set_aside_parts(token: OpenToken, removes: bool) -> None:
@@ -121,7 +125,7 @@ def _set_aside_parts(token: OpenToken, removes: bool) -> None:
         key_pairs.destroy_object(part)
 
 
-def _read_item(item: dict) -> Asked:
+def _read_item(item: protocol.KeyItem) -> Asked:
     with named(item["key"]):
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
@@ -131,7 +135,7 @@ def _read_item(item: dict) -> Asked:
         return Asked(item["key"], parsed, session.choose_pin(item.get("pin"), parsed))
 
 
-def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
+def _look(item: protocol.KeyItem, token: OpenToken | None, state_dir: str) -> _Key:
     label = str(reference.parse(item["key"]).uri.label)
     if token is None:
         return _Key(item, label, None)
@@ -158,7 +162,7 @@ def _look(item: dict, token: OpenToken | None, state_dir: str) -> _Key:
 
 
 def _find_problem(
-    item: dict, token: OpenToken, now: TokenObject | None, coming: TokenObject | None, state_dir: str
+    item: protocol.KeyItem, token: OpenToken, now: TokenObject | None, coming: TokenObject | None, state_dir: str
 ) -> str | None:
     if coming is None:
         return None
@@ -177,13 +181,13 @@ def _find_problem(
     )
 
 
-def _inspect_replaced(item: dict, old: TokenObject, state_dir: str) -> key_removal.Removal:
+def _inspect_replaced(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> key_removal.Removal:
     """Evaluate the destruction of a key at the switch, where it cannot be kept for a retention period."""
     removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
     return replace(removal, is_waived=item["destroy_unarchived"])
 
 
-def _is_signing_key(item: dict, old: TokenObject, state_dir: str) -> bool:
+def _is_signing_key(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> bool:
     """Return whether neither the token nor any other evidence lets the key have encrypted data."""
     removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
     return _only_signs(old) and removal.reason is None
@@ -204,7 +208,7 @@ def _may_encrypt(key: TokenObject) -> bool:
     return not token_facts.may_sign(key.attributes)
 
 
-def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
+def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
     now = token_facts.facts_of(key.now) if key.now else None
     coming = token_facts.facts_of(key.coming) if key.coming else None
     receipt = _receipts.read_receipt(state_dir, coming.key_id) if coming else None
@@ -231,7 +235,9 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     }
 
 
-def _make_old_row(key: _Key, old: TokenObject, noted: dict[str, str], state_dir: str, warnings: list[str]) -> dict:
+def _make_old_row(
+    key: _Key, old: TokenObject, noted: dict[str, str], state_dir: str, warnings: list[str]
+) -> protocol.PredecessorRow:
     facts = token_facts.facts_of(old)
     text = uri.rename(key.text, old.label)
     if facts.key_id not in noted:
@@ -248,7 +254,7 @@ def _make_old_row(key: _Key, old: TokenObject, noted: dict[str, str], state_dir:
     }
 
 
-def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
+def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -> None:
     if key.switched or key.coming is None or key.problem:
         return
     if key.now is None:
@@ -266,7 +272,7 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
             )
 
 
-def _switch(key: _Key, state_dir: str) -> dict:
+def _switch(key: _Key, state_dir: str) -> protocol.Row:
     begun = key.begun
     if not key.switched:
         if key.token is None or key.now is None or key.coming is None or key.problem:
@@ -319,7 +325,7 @@ def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
     return Pair(halves["private_key"], halves.get("public_key")) if "private_key" in halves else None
 
 
-def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:
+def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> protocol.Row:
     old = names.old_of(key.label, begun.old_key_id) if begun else ""
     kept = begun is not None and key.token is not None and _find_pair(key.token, begun.old_key_id, old) is not None
     return {
@@ -334,7 +340,7 @@ def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun
     }
 
 
-def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> dict:
+def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> protocol.Row:
     """The services know: an old key that did nothing but sign goes."""
     if key.begun is None or key.token is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)

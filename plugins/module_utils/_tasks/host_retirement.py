@@ -13,6 +13,7 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 
 _DIRECTORIES = (
     "certificate_requests certificates data exports locks probes receipts refused replaced requests rotations served"
@@ -21,9 +22,9 @@ _OWN = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
 _REQUESTER = ("requester.key", "requester.pem")
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
     """See the module's docstring."""
-    if task.step == "check_vault":  # _vault_match.py has done all that this step is for
+    if task.step == protocol.CHECK_VAULT.name:  # _vault_match.py has done all that this step is for
         return FlowResult(False, [])
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     directories = [path for name in _DIRECTORIES.split() if os.path.isdir(path := os.path.join(state_dir, name))]

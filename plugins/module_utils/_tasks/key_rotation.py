@@ -31,7 +31,9 @@ Keys on tokens have the same steps (rotation_on_tokens.py).
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_sign
@@ -43,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     KEY_FILE_LIMIT,
@@ -54,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
     rotation_certificates,
@@ -73,7 +76,7 @@ class _Key:
         problem: why the successor's certificate cannot be used, or None.
     """
 
-    item: dict = field(repr=False)
+    item: protocol.KeyItem = field(repr=False)
     path: str
     now: KeyFacts | None
     next: KeyFacts | None
@@ -84,7 +87,7 @@ class _Key:
     def next_path(self) -> str:
         return names.next_of(names.aside(self.item, "key"))
 
-    def locate_old(self, key_id: str, option: str = "key") -> str:
+    def locate_old(self, key_id: str, option: names.FileOption = "key") -> str:
         return names.old_of(names.aside(self.item, option), key_id)
 
     @property
@@ -101,12 +104,12 @@ class _Key:
         return "current" if self.now else "missing"
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.RotationOptions]) -> AnyFlowResult:
     """See the module's docstring, and rotation_relay.py."""
     return rotation_relay.run_step(_run, task)
 
 
-def _run(task: HostTask, state_dir: str) -> FlowResult:
+def _run(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowResult:
     on_tokens = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     if not on_tokens:
         return _run_on_files(task, task.params["keys"], state_dir)
@@ -117,33 +120,38 @@ def _run(task: HostTask, state_dir: str) -> FlowResult:
     rows = {row["key"]: row for row in rotation_on_tokens.run(on_tokens, task, state_dir, warnings)}
     done = _run_on_files(task, [item for item in task.params["keys"] if item["key"] not in rows], state_dir)
     rows.update({row["key"]: row for row in done.results})
-    changed = done.changed or any(row.get("changed") for row in rows.values())
+    changed = done.changed
+    if task.step != protocol.LOOK.name:
+        changed = changed or any(cast(protocol.Row, row)["changed"] for row in rows.values())
     results = [rows[item["key"]] for item in task.params["keys"]]
     return replace(done, changed=changed, results=results, warnings=[*warnings, *done.warnings])
 
 
-def _run_on_files(task: HostTask, items: list[dict], state_dir: str) -> FlowResult:
+def _run_on_files(
+    task: HostTask[protocol.RotationOptions], items: list[protocol.KeyItem], state_dir: str
+) -> AnyFlowResult:
     if any(item.get("pin") is not None for item in items):
         raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
     keys = [_look(item, state_dir) for item in items]
     if len({key.path for key in keys}) != len(keys):
         raise OptionError("keys: two items name the same file; name it once")
     warnings: list[str] = []
-    if task.step == "look":
+    if task.step == protocol.LOOK.name:
         return FlowResult(False, [_make_row(key, state_dir, warnings) for key in keys], warnings=warnings)
-    if task.step == "switch":
+    if task.step == protocol.SWITCH.name:
         for key in keys:
-            _check_may_switch(key, state_dir, task.relay["confirmed"])
+            _check_may_switch(key, state_dir, task.read_relay(protocol.SWITCH)["confirmed"])
         return FlowResult(True, [_switch(key, state_dir, warnings) for key in keys], warnings=warnings)
-    if task.step == "announced":
+    if task.step == protocol.ANNOUNCED.name:
         for key in keys:
             _require_whole(key)
-        rows = [_finish(key, state_dir, task.relay["recorded"], warnings) for key in keys]
+        request = task.read_relay(protocol.ANNOUNCED)
+        rows = [_finish(key, state_dir, request["recorded"], warnings) for key in keys]
         return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
     raise OptionError("step: this module is called by its action plugin only")
 
 
-def _look(item: dict, state_dir: str) -> _Key:
+def _look(item: protocol.KeyItem, state_dir: str) -> _Key:
     path = reference.parse_path(item["key"]).path
     passphrase = item["passphrase"]
     if os.path.islink(path):
@@ -160,7 +168,7 @@ def _look(item: dict, state_dir: str) -> _Key:
     return _Key(item, path, now, coming, names.read_begun(state_dir, path), problem)
 
 
-def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
+def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
     if key.item["rotation_dir"] and os.path.lexists(stray := names.next_of(key.path)):
         warnings.append(
             f"{stray}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"
@@ -187,12 +195,12 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> dict:
     }
 
 
-def _find_usage(facts: KeyFacts, item: dict) -> str | None:
+def _find_usage(facts: KeyFacts, item: protocol.KeyItem) -> str | None:
     """What the key carries; the option says it only of a key that carries nothing."""
     return facts.bound_usage or item["usage"]
 
 
-def _may_encrypt(facts: KeyFacts, item: dict) -> bool:
+def _may_encrypt(facts: KeyFacts, item: protocol.KeyItem) -> bool:
     """Whether losing the key could lose somebody's data: unless it is known to sign, it may have encrypted."""
     usage = _find_usage(facts, item)
     if usage in usage_attribute.USAGE_BITS:
@@ -200,7 +208,7 @@ def _may_encrypt(facts: KeyFacts, item: dict) -> bool:
     return not can_only_sign(facts.algorithm)
 
 
-def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
+def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -> None:
     if key.switched or key.next is None or key.problem:
         return
     if key.now is None:
@@ -224,7 +232,7 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: dict) -> None:
             )
 
 
-def _switch(key: _Key, state_dir: str, warnings: list[str]) -> dict:
+def _switch(key: _Key, state_dir: str, warnings: list[str]) -> protocol.Row:
     begun = key.begun
     successor_of_successor = key.switched and key.next is not None
     if not key.switched:
@@ -280,10 +288,10 @@ def _protect(key: _Key) -> None:
     for option in names.list_public(key.item):
         next_path = names.next_of(names.aside(key.item, option))
         if not rotation_certificates.has_challenge_password(next_path):  # the old file may be readable by everybody
-            names.protect_next(key.item[option], next_path)
+            names.protect_next(names.get_path(key.item, option), next_path)
 
 
-def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> dict:
+def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> protocol.Row:
     return {
         "key": key.item["key"],
         "state": state,
@@ -302,7 +310,7 @@ def _require_whole(key: _Key) -> None:
         load_sound(key.path, key.item["passphrase"])
 
 
-def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> dict:
+def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> protocol.Row:
     if key.begun is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
     old = key.locate_old(key.begun.old_key_id)

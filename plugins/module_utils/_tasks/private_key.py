@@ -19,8 +19,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, replace
-from typing import Any
+from dataclasses import replace
+from typing import Any, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -35,28 +35,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
     read_wishes,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_files import Files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
+
+_Item = TypeVar("_Item", Wish, Decision)
+_Result = TypeVar("_Result")
 
 
-def run(task: HostTask) -> FlowResult:
-    """The whole process.
-
-    Without a step, the result's relay is ``{"proofs": {key_id: base64}}`` (see _statements/signing_proof.py), or
-    ``{"unconfirmed": [members of a Removal]}``, and then nothing was changed. With the step ``confirmed``,
-    the task's relay ``{"confirmed": {key_id: sealed_key}}`` names the records that the controller has found in the
-    vault; ``sealed_key`` is the digest in this host's receipt, or None. In both, ``"belongs": [key reference]`` of the
-    task's relay names the places where an archived key belongs. With the step ``prove`` and the relay
-    ``{"prove": [key_id]}`` nothing is changed either, and the proofs of existing keys come back.
-
-    With ``"announce"``, a change is only predicted, so that the controller can compare it with a policy; the result's
-    relay is then ``{"announced": true}``.
-
-    With ``"locate"``, ``"certificates"`` in the result's relay has those of the keys that stay.
-
-    ``"receipted": {key reference: key_id}`` in the result's relay names the missing keys that receipts expect. If the
-    task's relay has ``"locate"``, the answer may be ``{"unlocated": {key_id: usage}}``, and nothing was changed.
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """The whole process; _protocol/private_key.py describes the steps and their relays.
 
     Raises:
         KeyopsError: as the functions below; nothing was changed unless the disk or a token failed.
@@ -64,16 +53,20 @@ def run(task: HostTask) -> FlowResult:
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     wishes = read_wishes(task.params["keys"])  # 1
     with contextlib.ExitStack() as stack:
-        only_looks = task.check_mode or task.step == "prove"
+        only_looks = task.check_mode or task.step == protocol.PROVE.name
         places = _Places(wishes, state_dir, only_looks, stack)
-        if task.step == "prove":
-            return FlowResult(False, [], relay={"proofs": _prove(wishes, places, task.relay["prove"])})
+        if task.step == protocol.PROVE.name:
+            request = task.read_relay(protocol.PROVE)
+            return FlowResult(False, [], relay=protocol.ProveReply(proofs=_prove(wishes, places, request["prove"])))
         return _provision(task, wishes, places, state_dir)
 
 
-def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: str) -> FlowResult:
-    existing = places.each(wishes, lambda place, mine: place.survey(mine))  # 2
-    relay = task.relay if isinstance(task.relay, dict) else {}
+def _provision(
+    task: HostTask[protocol.Options], wishes: list[Wish], places: _Places, state_dir: str
+) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
+    existing: list[ExistingKey | None] = places.each(wishes, lambda place, mine: place.survey(mine))  # 2
+    request = task.read_relay(protocol.PROVISION)
+    relay: protocol.ProvisionRequest = request if isinstance(request, dict) else {}
     missing = [wish.key for wish, key in zip(wishes, existing) if key is None]
     receipts, warnings = _receipts.read_all(state_dir) if missing else ([], [])
     receipted = _receipts.find_expected(receipts, missing)
@@ -91,7 +84,7 @@ def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: s
     if relay.get("announce") and not task.check_mode:
         predicted = [report.report_predicted(decision).row for decision in decisions]
         if any(row["changed"] for row in predicted):
-            return FlowResult(False, predicted, relay={"announced": True})
+            return FlowResult(False, predicted, relay=protocol.ProvisionReply(announced=True))
     proofs: dict[str, str] = {}
     if task.check_mode:
         outcomes = [report.report_predicted(decision) for decision in decisions]
@@ -101,15 +94,14 @@ def _provision(task: HostTask, wishes: list[Wish], places: _Places, state_dir: s
         _release_receipts(decisions, receipts, state_dir)
     warnings += [decision.warning for decision in decisions if decision.warning]
     warnings += places.warnings()
-    answer = {
-        name: value
-        for name, value in (
-            ("proofs", proofs),
-            ("receipted", receipted),
-            ("certificates", _read_certificates(decisions) if relay.get("locate") else []),
-        )
-        if value
-    }
+    certificates = _read_certificates(decisions) if relay.get("locate") else []
+    answer = protocol.ProvisionReply()
+    if proofs:
+        answer["proofs"] = proofs
+    if receipted:
+        answer["receipted"] = receipted
+    if certificates:
+        answer["certificates"] = certificates
     return replace(report.make_result(outcomes, warnings), relay=answer or None)
 
 
@@ -130,7 +122,7 @@ def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
     ]
 
 
-def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> dict | None:
+def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> protocol.ProvisionReply | None:
     """Version 1 receipts name no location: any of them may be of a key that is about to be generated again."""
     usages = {decision.wish.usage for decision in decisions if decision.action == "create"}
     present = {decision.existing.facts.key_id for decision in decisions if decision.existing}
@@ -173,14 +165,18 @@ class _Places:
         """About keys on tokens that are kept."""
         return list(self._tokens.warnings) if self._tokens else []
 
-    def each(self, items: Sequence[Any], work: Callable[[Any, list], Sequence]) -> list:
+    def each(self, items: Sequence[_Item], work: Callable[[Any, list[_Item]], Sequence[_Result]]) -> list[_Result]:
         """What ``work`` gives for each item, each place with all its items at once; wishes or decisions."""
-        results: dict[int, Any] = {}
+        results: dict[int, _Result] = {}
         for place in filter(None, (self._tokens, self._files)):
-            numbers = [number for number, item in enumerate(items) if self.of(getattr(item, "wish", item)) is place]
+            numbers = [number for number, item in enumerate(items) if self.of(_get_wish(item)) is place]
             if numbers:
                 results.update(zip(numbers, work(place, [items[number] for number in numbers])))
         return [results[number] for number in range(len(items))]
+
+
+def _get_wish(item: Wish | Decision) -> Wish:
+    return item.wish if isinstance(item, Decision) else item
 
 
 def _carry_out(
@@ -202,14 +198,25 @@ def _prove(wishes: Sequence[Wish], places: _Places, key_ids: list[str]) -> dict[
     return proofs
 
 
-def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> dict[str, list[dict[str, object]]] | None:
+def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> protocol.ProvisionReply | None:
     """Return the relay that asks the controller about archives, or None if no answer is needed."""
-    if step == "confirmed":
+    if step == protocol.CONFIRMED.name:
         return None
     if step is not None:
         raise OptionError("step: is internal and set by the collection only; leave it out")
-    unconfirmed = [asdict(each.removal) for each in decisions if each.removal and each.removal.needs_archive]
+    unconfirmed = [_describe_removal(each.removal) for each in decisions if each.removal and each.removal.needs_archive]
     return {"unconfirmed": unconfirmed} if unconfirmed else None
+
+
+def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemoval:
+    return protocol.UnconfirmedRemoval(
+        key=removal.key,
+        key_id=removal.key_id,
+        reason=removal.reason,
+        sealed_key=removal.sealed_key,
+        is_signing_key=removal.is_signing_key,
+        is_waived=removal.is_waived,
+    )
 
 
 def _add_permit(decision: Decision, confirmed: Mapping[str, str]) -> Decision:

@@ -23,15 +23,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import KEY_FILE_LIMIT, read_mode
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_permissions as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     for item in task.params["keys"]:
         if item["mode"] is not None:
             read_mode(item["mode"])
     results = [_mend(item, task.check_mode) for item in task.params["keys"]]
-    diff = [
+    diff: list[Diff] = [
         {"before_header": row["key"], "after_header": row["key"], "before": row["before"], "after": row["after"]}
         for row in results
         if row["changed"]
@@ -39,8 +41,8 @@ def run(task: HostTask) -> FlowResult:
     return FlowResult(any(row["changed"] for row in results), results, diff)
 
 
-def _mend(item: dict, check_mode: bool) -> dict:
-    row = {"key": item["key"], "changed": False, "before": None, "after": None, "error": None}
+def _mend(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
+    row: protocol.Row = {"key": item["key"], "changed": False, "before": None, "after": None, "error": None}
     try:
         file = safe_files.read_existing(item["key"], KEY_FILE_LIMIT)
         if file is None:
@@ -62,7 +64,7 @@ def _mend(item: dict, check_mode: bool) -> dict:
     return row
 
 
-def _describe(file: safe_files.ExistingFile) -> dict:
+def _describe(file: safe_files.ExistingFile) -> protocol.Permissions:
     return {"mode": f"{file.mode:04o}", "owner": file.owner, "group": file.group}
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -72,6 +73,14 @@ def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
     return sorted(host for host, state in host_states.read_all(vault, hosts).items() if not state.is_out)
 
 
+class SearchRow(TypedDict, total=False):
+    """The members of a row of private_key_info that are read later. Their values are not validated."""
+
+    container: object
+    usage: object
+    evidence: object
+
+
 @dataclass(frozen=True)
 class FoundKey:
     """A key file on a host. ``is_declared`` if keyops_keys has it; ``row`` is that of private_key_info."""
@@ -79,7 +88,7 @@ class FoundKey:
     path: str
     key_id: str | None
     is_declared: bool
-    row: Mapping = field(repr=False, compare=False)
+    row: SearchRow = field(repr=False, compare=False)
 
     @property
     def evidence(self) -> Mapping[str, object]:

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records, signing_register
@@ -34,9 +35,9 @@ class KeyToRemove:
     declared: FoundKey
     is_waived: bool
 
-    def make_row(self) -> dict[str, object]:
+    def make_row(self) -> Row:
         """Return the row that the filter retired_keys takes."""
-        old = {"key": self.key.path, "key_id": self.key.key_id, "retire": True, "expendable": self.is_waived}
+        old = OldKeyRow(key=self.key.path, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
 
 

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
@@ -27,7 +29,7 @@ class Certificate:
     digest: str
     key_id: str
     der: bytes = field(repr=False)
-    shown: Mapping = field(repr=False)
+    shown: CertificateDescription = field(repr=False)
 
     @property
     def text(self) -> str:
@@ -90,7 +92,7 @@ def read_certificates(
 def compare(
     vault: Vault,
     certificates: Sequence[Certificate],
-    outcomes: Sequence[Mapping],
+    outcomes: Sequence[Mapping[str, Any]],
     by_hand: Iterable[str],
     held: Collection[str] = (),
 ) -> Revocations:

@@ -14,11 +14,17 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    KeyItem,
+    LookRow,
+    PredecessorRow,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import Row
 
 
 @dataclass(frozen=True)
@@ -60,29 +66,45 @@ class Wish:
         return end - min(self.ahead, (end - begin) / 3) <= self.now
 
 
-def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
+class RenewalRow(LookRow, total=False):
+    """A row of the step ``look``, with the renewal information of an ACME server if there is any."""
+
+    renewal_id: str | None
+    renew_after: datetime.datetime
+
+
+def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory) -> Row:
     """A row of the results.
 
     Args:
         row: what the host says of a key, as rotation_rows.py has checked it, and what renewal_information.py adds.
         item: the key's options.
     """
-    since = history.made.get(row["key_id"]) or (times.parse(row["modified"]) if row["modified"] else None)
+    made = history.made.get(row["key_id"]) if row["key_id"] else None
+    since = made or (times.parse(row["modified"]) if row["modified"] else None)
     of_key = list(_find_reasons(row, item, wish, since)) if since else []
     of_key += ["it is banned as compromised"] if row["key_id"] in history.banned else []
     reasons = [*of_key, *_find_reasons_of_certificate(row, item, wish)]
     due = "renew" if item["reuse_key"] and not of_key else "due"
     state = due if reasons and row["state"] == "current" else row["state"]
-    shown = ("key", "key_id", "next", "next_key_id", "algorithm", "usage", "not_after", "problem")
     return {
-        **{name: row[name] for name in shown},
+        "key": row["key"],
+        "key_id": row["key_id"],
+        "next": row["next"],
+        "next_key_id": row["next_key_id"],
+        "algorithm": row["algorithm"],
+        "usage": row["usage"],
+        "not_after": row["not_after"],
+        "problem": row["problem"],
         "state": state,
         "reasons": reasons,
         "made": times.write_time(since) if since else None,
         "renewal_id": row.get("renewal_id"),
         "old": [
             {
-                **{name: old[name] for name in ("key", "key_id", "replaced")},
+                "key": old["key"],
+                "key_id": old["key_id"],
+                "replaced": old["replaced"],
                 "signs": only_signs(old, history.archived),
                 "retire": _is_over(old, row, wish, history),
             }
@@ -91,12 +113,12 @@ def plan(row: dict, item: dict, wish: Wish, history: KeyHistory) -> dict:
     }
 
 
-def only_signs(old: dict, archived: frozenset[str]) -> bool:
+def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
     """Whether a predecessor is a key that signs and nothing else."""
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_remarks(row: dict, history: KeyHistory) -> Iterator[str]:
+def list_remarks(row: LookRow, history: KeyHistory) -> Iterator[str]:
     """What somebody has to look at, because no rotation does it."""
     for old in row["old"]:
         if row["key_id"] is None:
@@ -105,7 +127,7 @@ def list_remarks(row: dict, history: KeyHistory) -> Iterator[str]:
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
 
 
-def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -> Iterator[str]:
+def _find_reasons(row: LookRow, item: KeyItem, wish: Wish, since: datetime.datetime) -> Iterator[str]:
     if row["key_id"] in wish.key_ids:
         yield "its key ID was named"
     if wish.before and since < wish.before:
@@ -118,27 +140,29 @@ def _find_reasons(row: dict, item: dict, wish: Wish, since: datetime.datetime) -
         yield f"its usage period ({rule.value}, {rule.source}) ends at {end}"
 
 
-def _find_reasons_of_certificate(row: dict, item: dict, wish: Wish) -> Iterator[str]:
-    if row["not_after"] and wish.is_near(times.parse(row["not_before"]), times.parse(row["not_after"])):
+def _find_reasons_of_certificate(row: RenewalRow, item: KeyItem, wish: Wish) -> Iterator[str]:
+    not_before = cast(str, row["not_before"])  # the host reports it together with not_after
+    if row["not_after"] and wish.is_near(times.parse(not_before), times.parse(row["not_after"])):
         yield f"its certificate expires at {row['not_after']}"
-    if row.get("renew_after") and row["renew_after"] <= wish.now:
-        yield f"its CA asks for renewal from {times.write_time(row['renew_after'])}"
+    renew_after = row.get("renew_after")
+    if renew_after and renew_after <= wish.now:
+        yield f"its CA asks for renewal from {times.write_time(renew_after)}"
     if row["issuer_id"] and item["issuer_id"] and row["issuer_id"] != item["issuer_id"]:
         yield f"its certificate is from the issuer {show(row['issuer_id'])}, and {item['issuer_id']} is wanted"
 
 
-def may_split(planned: dict, item: dict) -> bool:
+def may_split(planned: Row, item: KeyItem) -> bool:
     """Whether a rotation could leave other hosts unable to decrypt what is encrypted to this one, unasked."""
     return planned["state"] == "due" and planned["usage"] not in SIGNING and not item["split_shared"]
 
 
-def hold_shared(planned: dict, others: Mapping[str, Mapping[str, str]]) -> dict:
+def hold_shared(planned: Row, others: Mapping[str, Mapping[str, str]]) -> Row:
     """The row, with the state ``shared`` if another host uses its key.
 
     Args:
         others: by host, which archived key belongs at which path. A predecessor's path ends in its key ID.
     """
-    key_id = planned["key_id"]
+    key_id = cast(str, planned["key_id"])  # only an existing key is due
     hosts = sorted(
         host
         for host, keys in others.items()
@@ -153,7 +177,7 @@ def hold_shared(planned: dict, others: Mapping[str, Mapping[str, str]]) -> dict:
     return {**planned, "state": "shared", "problem": problem}
 
 
-def _is_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:
+def _is_over(old: PredecessorRow, row: LookRow, wish: Wish, history: KeyHistory) -> bool:
     """Whether a predecessor goes: one that decrypts, and whose time is over. removal_check.py must also agree.
 
     It goes only beside another key in its place, with nothing begun. One that signs never goes here: the step
@@ -164,13 +188,13 @@ def _is_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:
     return _is_time_over(old, row, wish, history)
 
 
-def _is_settled(old: dict, row: dict) -> bool:
+def _is_settled(old: PredecessorRow, row: LookRow) -> bool:
     """Whether a rotation on that host replaced it, and its path has the key that came after it, for good."""
     in_place = row["state"] == "current" and not row["begun"] and row["key_id"] not in (None, old["key_id"])
     return in_place and old["replaced"] is not None
 
 
-def _is_time_over(old: dict, row: dict, wish: Wish, history: KeyHistory) -> bool:
+def _is_time_over(old: PredecessorRow, row: LookRow, wish: Wish, history: KeyHistory) -> bool:
     if wish.keep and old["replaced"] and times.find_period_end(times.parse(old["replaced"]), wish.keep) <= wish.now:
         return True
     rule = wish.policy.rule_for(row["usage"]).get("recipient_usage_period") if wish.policy else None

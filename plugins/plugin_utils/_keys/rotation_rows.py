@@ -7,12 +7,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    KeyItem,
+    LookReply,
+    LookRow,
+    Row,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.successor_certificates import Verdict
 
 #: Members that are always there, and their types; and those that are a text or None.
 _LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "foreign": bool, "old": list}
@@ -35,8 +44,16 @@ _HAS = {
 _DIGESTS = ("key_id", "next_key_id", "old_key_id", "archived", "next_archived")
 _TIMES = ("modified", "not_before", "not_after", "replaced")
 
+_RowT = TypeVar("_RowT", LookRow, Row)
 
-def check_looked(items: Sequence[dict], policy: object, reply: HostReply) -> list[dict]:
+
+class CheckedRow(LookRow, total=False):
+    """A validated row of the step ``look``; a successor with a certificate has a verdict."""
+
+    verdict: Verdict
+
+
+def check_looked(items: Sequence[KeyItem], policy: object, reply: HostReply[LookReply, LookRow]) -> list[CheckedRow]:
     """The rows of the step ``look``. A successor with a certificate gets a ``verdict``, and waits if it is invalid.
 
     Raises:
@@ -46,9 +63,9 @@ def check_looked(items: Sequence[dict], policy: object, reply: HostReply) -> lis
     return [_add_verdict(policy, reply, item, row) for item, row in zip(items, rows)]
 
 
-def _add_verdict(policy: object, reply: HostReply, item: dict, row: dict) -> dict:
+def _add_verdict(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> CheckedRow:
     if row["state"] != "ready" or not item["certificate"]:
-        return row
+        return {**row}
     # Not at the top: most runs have no successor.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
 
@@ -56,7 +73,7 @@ def _add_verdict(policy: object, reply: HostReply, item: dict, row: dict) -> dic
     return {**row, "state": "waiting" if verdict.problem else "ready", "problem": verdict.problem, "verdict": verdict}
 
 
-def check_switched(items: Sequence[dict], reply: HostReply) -> list[dict]:
+def check_switched(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
     """The rows of the steps ``switch`` and ``announced``.
 
     Raises:
@@ -65,7 +82,17 @@ def check_switched(items: Sequence[dict], reply: HostReply) -> list[dict]:
     return _check_rows(items, reply, _check_switched)
 
 
-def _check_rows(items: Sequence[dict], reply: HostReply, check: Callable[[Any], None]) -> list[dict]:
+def get_next_key_id(row: LookRow) -> str:
+    """Return the successor's key ID; ``check_looked`` has verified that a waiting or ready key has one."""
+    return cast(str, row["next_key_id"])
+
+
+def get_key_ids(row: Row) -> tuple[str, str]:
+    """Return the new and the old key ID; ``check_switched`` has verified that a changed row has both."""
+    return cast(str, row["key_id"]), cast(str, row["old_key_id"])
+
+
+def _check_rows(items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check: Callable[[Any], None]) -> list[_RowT]:
     with checked_form("its keys"):
         for row in reply.results:
             check(row)

@@ -19,6 +19,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -36,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of host_retirement."""
     params = task.params
     host = task.params["host"]
@@ -54,7 +56,9 @@ def run(task: ControllerTask) -> dict:
     host_keys.require_known(host, task.hosts, bool(own or state), "host")
     search = _read_search(params, known_state)
     if params["found"] is not None and task.host == host and not params["finish"]:
-        task.call("check_vault", None, found=None)  # the first call of a task compares the vault with the receipts
+        task.call(
+            protocol.CHECK_VAULT, None, found=None
+        )  # the first call of a task compares the vault with the receipts
     keys_to_remove = retiring_keys.select(search, own, params["expendable"])  # 1
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
@@ -91,14 +95,14 @@ def run(task: ControllerTask) -> dict:
     }
 
 
-def _note(task: ControllerTask, state: str) -> None:
+def _note(task: ControllerTask[protocol.Options], state: str) -> None:
     if not task.check_mode:
         detail = ending_keys.describe_state(task.params["host"], state) + task.params["reason"]
         task.log.write(ending_keys.ACTION, "success", detail=detail)
     host_states.add(task.vault, task.params["host"], state, task.params["reason"])
 
 
-def _return_to_service(task: ControllerTask, state: str) -> dict:
+def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> TaskResult:
     if state not in (host_states.RETIRED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {task.params['host']} is not retired")
     if state == host_states.RETIRED:
@@ -106,7 +110,7 @@ def _return_to_service(task: ControllerTask, state: str) -> dict:
     return {"changed": state == host_states.RETIRED, "results": [], "to_revoke": [], "left": [], "lines": []}
 
 
-def _read_search(params: Mapping, state: host_states.HostState) -> Search:
+def _read_search(params: protocol.Options, state: host_states.HostState) -> Search:
     if params["found"] is None:
         return Search()
     if state.is_compromised:
@@ -122,7 +126,9 @@ def _read_search(params: Mapping, state: host_states.HostState) -> Search:
     return search
 
 
-def _revoke(task: ControllerTask, survey: Survey, key_ids: Collection[str], search: Search) -> revocations.Revocations:
+def _revoke(
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: Search
+) -> revocations.Revocations:
     """Note the revocations that the task reports, and return the state of all certificates of these keys."""
     vault = task.vault
     key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))
@@ -142,13 +148,13 @@ def _list_outliving(vault: Vault, survey: Survey, reasons: Mapping[str, str]) ->
     return [f"{each.text}: {reasons[each.key_id]}" for each in certificates if each.digest not in revoked]
 
 
-def _remove_state(task: ControllerTask) -> bool:
+def _remove_state(task: ControllerTask[protocol.Options]) -> bool:
     """Remove the host's state directory and its key locations, and return whether the host has changed."""
     changed = False
     if task.params["found"] is not None:
-        reply = task.call("remove_state", None, found=None)
+        reply = task.call(protocol.REMOVE_STATE, None, found=None)
         changed = reply.changed
-        for warning in reply.raw.get("warnings") or ():
+        for warning in reply.warnings:
             task.warn(warning)
     host_keys.release_places(task.vault, task.params["host"])
     return changed

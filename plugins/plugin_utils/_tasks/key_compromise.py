@@ -18,11 +18,14 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -47,7 +50,7 @@ _ONLY_COPY = (
 )
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of key_compromise."""
     params = task.params
     _check_options(params)
@@ -83,7 +86,7 @@ def run(task: ControllerTask) -> dict:
     }
 
 
-def _check_options(params: Mapping) -> None:
+def _check_options(params: protocol.Options) -> None:
     check_reason(params["reason"])
     if not (params["key_ids"] or params["certificate"] or params["host"]):
         raise OptionError("specify what is compromised: key_ids, certificate or host")
@@ -111,7 +114,7 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
     return [KnownCertificate(chosen[0].key_id, "", chosen[0].der)]
 
 
-def _refuse_successor(task: ControllerTask, given: list[KnownCertificate]) -> None:
+def _refuse_successor(task: ControllerTask[protocol.Options], given: list[KnownCertificate]) -> None:
     """The file may be the one in service, which an earlier run has replaced. Its new key is not stolen."""
     if not given or given[0].key_id in (banned := bans.list_all(task.vault)):
         return
@@ -125,14 +128,14 @@ def _refuse_successor(task: ControllerTask, given: list[KnownCertificate]) -> No
             )
 
 
-def _log(task: ControllerTask, keys: Collection[tuple[str, str]], detail: str) -> None:
+def _log(task: ControllerTask[protocol.Options], keys: Collection[tuple[str, str]], detail: str) -> None:
     if not task.check_mode:
         task.log.write("compromise", "alarm", keys, detail)
 
 
-def _isolate_host(task: ControllerTask, survey: Survey, named: set[str]) -> tuple[set[str], bool]:
+def _isolate_host(task: ControllerTask[protocol.Options], survey: Survey, named: set[str]) -> tuple[set[str], bool]:
     """The host's keys, and whether its state has changed."""
-    host = task.params["host"]
+    host = cast(str, task.params["host"])  # run calls this only with a host
     reason = task.params["reason"]
     vault = task.vault
     before = host_states.read(vault, host)
@@ -163,7 +166,7 @@ def _isolate_host(task: ControllerTask, survey: Survey, named: set[str]) -> tupl
     return keys, state != before.state
 
 
-def _list_undecided(task: ControllerTask, key_ids: set[str]) -> list[str]:
+def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -> list[str]:
     """Keys with certificates on the compromised host that it has not proven, and that the operator has not judged."""
     host = task.params["host"]
     if not host or host_states.read(task.vault, host).state == host_states.REBUILT:
@@ -174,7 +177,11 @@ def _list_undecided(task: ControllerTask, key_ids: set[str]) -> list[str]:
 
 
 def _find_unknown(
-    task: ControllerTask, survey: Survey, named: set[str], given: list[KnownCertificate], searches: Mapping[str, Search]
+    task: ControllerTask[protocol.Options],
+    survey: Survey,
+    named: set[str],
+    given: list[KnownCertificate],
+    searches: Mapping[str, Search],
 ) -> set[str]:
     unknown = (
         named - survey.keys.keys() - bans.find(task.vault, named) - signing_register.find_registered(task.vault, named)
@@ -185,17 +192,18 @@ def _find_unknown(
     return unknown - {key.key_id for search in searches.values() for key in search.keys}
 
 
-def _ban(task: ControllerTask, key_ids: set[str], of_host: Collection[str]) -> bool:
+def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], of_host: Collection[str]) -> bool:
     new = sorted(key_ids - bans.find(task.vault, key_ids))
     if new:
         _log(task, [(key_id, "banned") for key_id in new], task.params["reason"])
-        hosts = {key_id: task.params["host"] if key_id in of_host else "" for key_id in new}
+        host = task.params["host"] or ""
+        hosts = {key_id: host if key_id in of_host else "" for key_id in new}
         bans.add(task.vault, hosts, task.params["reason"])
     return bool(new)
 
 
 def _revoke(
-    task: ControllerTask, survey: Survey, key_ids: set[str], searches: Mapping[str, Search]
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, Search]
 ) -> revocations.Revocations:
     in_use = {key.key_id or "" for search in searches.values() for key in search.keys if key.is_declared}
     held = () if task.params["revoke_first"] or task.check_mode else in_use
@@ -212,7 +220,11 @@ def _revoke(
 
 
 def _list_left(
-    task: ControllerTask, survey: Survey, key_ids: set[str], unknown: set[str], searches: Mapping[str, Search]
+    task: ControllerTask[protocol.Options],
+    survey: Survey,
+    key_ids: set[str],
+    unknown: set[str],
+    searches: Mapping[str, Search],
 ) -> list[str]:
     host = task.params["host"]
     unreached = [name for name, search in searches.items() if search.problem]
@@ -261,7 +273,7 @@ def _find_recoverable(survey: Survey, key_ids: set[str]) -> set[str]:
 
 
 def _write_report(
-    task: ControllerTask,
+    task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
     searches: Mapping[str, Search],

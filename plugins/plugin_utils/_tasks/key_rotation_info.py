@@ -12,19 +12,31 @@ from __future__ import annotations
 
 import datetime
 import time
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    LOOK,
+    LookReply,
+    LookRow,
+    PredecessorRow,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import KeyHistory, Wish
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import (
+    KeyHistory,
+    RenewalRow,
+    Wish,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
@@ -33,37 +45,41 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 _CLOCKS_DIFFER = datetime.timedelta(seconds=5)
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of key_rotation_info."""
     wish = _read_wish(task)
     host_states.require_in_service(task.vault, task.host)
-    reply = task.call("look", None)
+    reply = task.call(LOOK, None)
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
         raise explain_missing(task.vault.place.partition(" ")[2])
     history = _read_history(task, rows)
-    rows, unanswered = _ask_acme_servers(task, rows, wish)
-    results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(rows, task.params["keys"])]
+    advised, unanswered = _ask_acme_servers(task, rows, wish)
+    results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(advised, task.params["keys"])]
     results = _hold_shared(task, results, history)
     remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, history)]
     remarks += _keep_unrecoverable(task, rows, results)
     result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
     result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
-    warnings = [*(reply.raw.get("warnings") or []), *remarks, *unanswered]
+    warnings = [*reply.warnings, *remarks, *unanswered]
     return {**result, "warnings": warnings} if warnings else result
 
 
-def _ask_acme_servers(task: ControllerTask, rows: list[dict], wish: Wish) -> tuple[list[dict], list[str]]:
+def _ask_acme_servers(
+    task: ControllerTask[protocol.Options], rows: Sequence[LookRow], wish: Wish
+) -> tuple[Sequence[RenewalRow], list[str]]:
     if not any(item["acme"] for item in task.params["keys"]):
-        return rows, []
+        return [{**row} for row in rows], []
     # Here, so that a play without an ACME issuer loads none of it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 
     return renewal_information.add_windows(rows, task.params["keys"], wish.now)
 
 
-def _hold_shared(task: ControllerTask, results: list[dict], history: KeyHistory) -> list[dict]:
+def _hold_shared(
+    task: ControllerTask[protocol.Options], results: list[protocol.Row], history: KeyHistory
+) -> list[protocol.Row]:
     risky = [
         rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned
         for row, item in zip(results, task.params["keys"])
@@ -75,7 +91,9 @@ def _hold_shared(task: ControllerTask, results: list[dict], history: KeyHistory)
     return [rotation_decisions.hold_shared(row, others) if is_risky else row for row, is_risky in zip(results, risky)]
 
 
-def _keep_unrecoverable(task: ControllerTask, rows: list[dict], results: list[dict]) -> list[str]:
+def _keep_unrecoverable(
+    task: ControllerTask[protocol.Options], rows: Sequence[LookRow], results: list[protocol.Row]
+) -> list[str]:
     """Clear ``retire`` for the predecessors that private_key would refuse to remove, and return a warning for each."""
     due = {}
     removals = []
@@ -100,10 +118,15 @@ def _keep_unrecoverable(task: ControllerTask, rows: list[dict], results: list[di
     return [str(refusal) for refusal in refusals.values()]
 
 
-def _find_named(task: ControllerTask, reply: HostReply, rows: list[dict], key_ids: list[str]) -> dict[str, bool]:
+def _find_named(
+    task: ControllerTask[protocol.Options],
+    reply: HostReply[LookReply, LookRow],
+    rows: Sequence[LookRow],
+    key_ids: list[str],
+) -> dict[str, bool]:
     """Whether each key ID exists. One that was rotated already does, so that a command can be repeated."""
     replaced = reply.relay.get("replaced") if isinstance(reply.relay, dict) else None
-    known = {key["key_id"] for row in rows for key in (row, *row["old"])}
+    known = {key["key_id"] for row in rows for key in _list_keys(row)}
     known.update(map(str, replaced if isinstance(replaced, list) else ()))
     others = [key_id for key_id in key_ids if key_id not in known]
     if others and task.vault is not None:
@@ -112,7 +135,14 @@ def _find_named(task: ControllerTask, reply: HostReply, rows: list[dict], key_id
     return {key_id: key_id in known for key_id in key_ids}
 
 
-def _describe_lost(task: ControllerTask, reply: HostReply, results: Iterable[dict]) -> str | None:
+def _list_keys(row: LookRow) -> list[LookRow | PredecessorRow]:
+    """Return the rows of a key and of its predecessors."""
+    return [row, *row["old"]]
+
+
+def _describe_lost(
+    task: ControllerTask[protocol.Options], reply: HostReply[LookReply, LookRow], results: Iterable[protocol.Row]
+) -> str | None:
     """What to do about the keys that are lost; a lost key is not rotated."""
     missing = [row["key"] for row in results if row["state"] == "missing"]
     lost = {key: key_id for key, key_id in lost_keys.read_receipted(reply).items() if key in missing}
@@ -121,13 +151,13 @@ def _describe_lost(task: ControllerTask, reply: HostReply, results: Iterable[dic
     return lost_keys.write_message(task.vault, task.host, task.inventory, lost) if lost else None
 
 
-def _read_history(task: ControllerTask, rows: Iterable[dict]) -> KeyHistory:
+def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow]) -> KeyHistory:
     """Since when each key exists, by this host's record of it or its entry in the signing register.
 
     Many write to the vault: what somebody else wrote of a key counts for nothing. And nothing makes a key older than
     its own file is, or it would be due for ever.
     """
-    keys = {key["key_id"]: key for row in rows for key in (row, *row["old"]) if key["key_id"]}
+    keys = {key["key_id"]: key for row in rows for key in _list_keys(row) if key["key_id"]}
     if task.vault is None or not keys:
         return KeyHistory()
     revisions = records.walk(task.vault, keys)
@@ -139,8 +169,9 @@ def _read_history(task: ControllerTask, rows: Iterable[dict]) -> KeyHistory:
         ]
         for key_id, key in keys.items()
     }
+    # check_looked has verified that each key with an ID has a modification time.
     made = {
-        key_id: max(min(claimed), times.parse(keys[key_id]["modified"]))
+        key_id: max(min(claimed), times.parse(cast(str, keys[key_id]["modified"])))
         for key_id, claimed in moments.items()
         if claimed
     }
@@ -150,7 +181,7 @@ def _read_history(task: ControllerTask, rows: Iterable[dict]) -> KeyHistory:
 
 
 def _find_archived_times(
-    series: Iterable[records.RevisionOrProblem], host: str, sealed_key: str
+    series: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
 ) -> list[datetime.datetime]:
     """When the host archived a key, by the records of the archive that its receipt names."""
     own = [revision for revision in series if isinstance(revision, Record) and revision.host == host]
@@ -166,7 +197,7 @@ def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
         return []
 
 
-def _read_wish(task: ControllerTask) -> Wish:
+def _read_wish(task: ControllerTask[protocol.Options]) -> Wish:
     """The wish of a task of key_rotation_info.
 
     Raises:
@@ -175,8 +206,8 @@ def _read_wish(task: ControllerTask) -> Wish:
     params = task.params
     before = _read_before(params["before"]) if params["before"] else None
     now = times.now()
-    for option in ("ahead", "keep"):
-        if params[option] and not times.is_period(params[option]):
+    for option, period in (("ahead", params["ahead"]), ("keep", params["keep"])):
+        if period and not times.is_period(period):
             raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")
     key_ids = frozenset(check_id(key_id, "key_ids") for key_id in params["key_ids"])
     return Wish(
@@ -205,7 +236,7 @@ def _read_before(text: str) -> datetime.datetime:
     return before
 
 
-def _read_policy(task: ControllerTask) -> Any:
+def _read_policy(task: ControllerTask[protocol.Options]) -> Any:
     if task.policy is None:
         return None
     # Here, so that a play without a policy loads none of it.

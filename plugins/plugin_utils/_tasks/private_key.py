@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
@@ -28,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -49,8 +52,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
+_Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 
-def run(task: ControllerTask) -> dict:
+
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The whole process; returns the task's result."""
     writes_vault = task.vault is not None and not task.check_mode
     if writes_vault:
@@ -76,10 +81,14 @@ def run(task: ControllerTask) -> dict:
     return result
 
 
-def _check_standing(task: ControllerTask, reply: HostReply) -> list[str]:
+def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
+    return reply.relay or {}
+
+
+def _check_standing(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
     present = {row["key"]: row["key_id"] for row in reply.results if row["key_id"] and row["state"] == "present"}
     if not task.check_mode:
-        texts = (reply.relay or {}).get("certificates")
+        texts = _get_relay(reply).get("certificates")
         key_notes.add_certificates(task.vault, key_notes.decode_certificates(task.host, texts, set(present.values())))
     try:
         bans.refuse(task.vault, present)
@@ -91,7 +100,9 @@ def _check_standing(task: ControllerTask, reply: HostReply) -> list[str]:
     return key_notes.warn_of_returned(task.vault, task.host, present)
 
 
-def _change_keys(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[HostReply, lost_keys.Belonging]:
+def _change_keys(
+    task: ControllerTask[protocol.Options], expected: lost_keys.Belonging
+) -> tuple[_Reply, lost_keys.Belonging]:
     """The host's reply, and what belongs on the host according to the vault and the receipts."""
     if task.policy is None:
         reply, expected = _call_host(task, expected, {})
@@ -105,7 +116,7 @@ def _change_keys(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[H
     reply, expected = _call_host(task, expected, {"announce": True} if announces else {})
     if announces:
         warnings = policy_enforcement.check_private_key(task.policy, items, reply)
-        if "announced" in (reply.relay or {}):
+        if "announced" in _get_relay(reply):
             reply, expected = _call_host(task, expected, {})
     reply, expected = _confirm(task, reply, expected)
     warnings = [*warnings, *policy_enforcement.warn_of_kept_modes(task.policy, items, reply)]
@@ -113,31 +124,34 @@ def _change_keys(task: ControllerTask, expected: lost_keys.Belonging) -> tuple[H
 
 
 def _call_host(
-    task: ControllerTask, expected: lost_keys.Belonging, relay: dict
-) -> tuple[HostReply, lost_keys.Belonging]:
+    task: ControllerTask[protocol.Options], expected: lost_keys.Belonging, relay: protocol.ProvisionRequest
+) -> tuple[_Reply, lost_keys.Belonging]:
     if task.vault is None:
-        return task.call(None, relay or None), expected
-    reply = task.call(None, {**relay, "belongs": sorted(expected.named), "locate": True})
-    if "unlocated" in (reply.relay or {}):
+        return task.call(protocol.PROVISION, relay or None), expected
+    request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.named), "locate": True}
+    reply = task.call(protocol.PROVISION, request)
+    if "unlocated" in _get_relay(reply):
         expected = expected.including(lost_keys.locate(task.vault, task.host, task.params["keys"], reply))
-        reply = task.call(None, {**relay, "belongs": sorted(expected.named)})
+        request = {**relay, "belongs": sorted(expected.named)}
+        reply = task.call(protocol.PROVISION, request)
     return reply, expected
 
 
 def _confirm(
-    task: ControllerTask, reply: HostReply, expected: lost_keys.Belonging
-) -> tuple[HostReply, lost_keys.Belonging]:
+    task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.Belonging
+) -> tuple[_Reply, lost_keys.Belonging]:
     if unconfirmed := _read_unconfirmed(reply):
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
-        reply = task.call("confirmed", {"belongs": sorted(expected.named), "confirmed": confirmed})
+        request = protocol.ProvisionRequest(belongs=sorted(expected.named), confirmed=confirmed)
+        reply = task.call(protocol.CONFIRMED, request)
     return reply, expected.including(lost_keys.read_receipted(reply))
 
 
-def _read_unconfirmed(reply: HostReply) -> list[Removal]:
+def _read_unconfirmed(reply: _Reply) -> list[Removal]:
     """Return the keys that the host removes only if the controller confirms their archives."""
     with checked_form("the keys to remove"):
         try:
-            removals = [Removal(**item) for item in (reply.relay or {}).get("unconfirmed", [])]
+            removals = [Removal(**item) for item in _get_relay(reply).get("unconfirmed", [])]
         except TypeError as error:
             raise FormatError("a key has other members") from error
         for removal in removals:
@@ -147,23 +161,25 @@ def _read_unconfirmed(reply: HostReply) -> list[Removal]:
     return removals
 
 
-def _write_event(task: ControllerTask, rows: Iterable[dict], expected: lost_keys.Belonging) -> None:
+def _write_event(
+    task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row], expected: lost_keys.Belonging
+) -> None:
     changes = [(row["key_id"] or "", _describe_change(row, expected)) for row in rows if row["changed"]]
     if changes:
         task.log.write("provision", "success", changes)
 
 
-def _describe_change(row: dict, expected: lost_keys.Belonging) -> str:
+def _describe_change(row: protocol.Row, expected: lost_keys.Belonging) -> str:
     lost = expected.named.get(row["key"]) if row["action"] == "created" else None
     return f"{row['action']}: {row['key']}" + (f" in place of the lost key {lost}" if lost else "")
 
 
-def _is_abandoned(row: dict) -> bool:
+def _is_abandoned(row: protocol.Row) -> bool:
     """Whether somebody wanted the place to be free, or to have another key than the archived one."""
     return row["action"] in ("created", "replaced") or row["state"] == "absent"
 
 
-def _register(task: ControllerTask, reply: HostReply) -> None:
+def _register(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
     """Register the keys that sign; raises the alarm for those that are archived."""
     signing = _find_signing_keys(task.params["keys"], reply.results)
     if not signing:
@@ -183,35 +199,38 @@ def _register(task: ControllerTask, reply: HostReply) -> None:
         raise_alarm(task.vault, task.log, conflicts)
 
 
-def _find_signing_keys(items: Iterable[dict], rows: Sequence[dict]) -> dict[str, tuple[dict, str]]:
+def _find_signing_keys(
+    items: Iterable[protocol.KeyItem], rows: Sequence[protocol.Row]
+) -> dict[str, tuple[protocol.Row, str]]:
     """By key ID, the row and usage of each key that signs, by its own mark or by what the user says of it."""
     usages = [row["usage"] or item["usage"] for item, row in zip(items, rows)]
     return {
         row["key_id"]: (row, usage)
         for row, usage in zip(rows, usages)
-        if row["key_id"] and row["state"] == "present" and usage in SIGNING_USAGES
+        if row["key_id"] and row["state"] == "present" and usage is not None and usage in SIGNING_USAGES
     }
 
 
-def _make_entry(host: str, row: dict, usage: str, created: str, proof: bytes) -> SigningKey:
+def _make_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
+    # The row is of a key that exists, so it has all public facts.
     return SigningKey(
-        key_id=row["key_id"],
+        key_id=cast(str, row["key_id"]),
         usage=usage,
-        algorithm=row["algorithm"],
+        algorithm=cast(str, row["algorithm"]),
         host=host,
         place=row["key"],
         created=created,
-        public_key=_decode(row["public_key"]),
+        public_key=_decode(cast(str, row["public_key"])),
         proof=proof,
     )
 
 
-def _gather_proofs(task: ControllerTask, reply: HostReply, key_ids: list[str]) -> dict[str, bytes]:
+def _gather_proofs(task: ControllerTask[protocol.Options], reply: _Reply, key_ids: list[str]) -> dict[str, bytes]:
     """The proof of each key: new keys brought it with them; the host is asked once for the others."""
-    proofs = dict((reply.relay or {}).get("proofs", {}))
+    proofs = dict(_get_relay(reply).get("proofs", {}))
     missing = [key_id for key_id in key_ids if key_id not in proofs]
     if missing:
-        proofs.update(task.call("prove", {"prove": missing}).relay["proofs"])
+        proofs.update(task.call(protocol.PROVE, protocol.ProveRequest(prove=missing)).relay["proofs"])
     return {key_id: canonical.decode(proofs[key_id]) for key_id in key_ids if key_id in proofs}
 
 

@@ -1,0 +1,45 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps and result rows of host_retirement."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class Options(IncidentOptions, StateDirOptions):
+    """The module's options."""
+
+    host: str
+    #: The result of private_key_info on the host, not yet validated.
+    found: dict[str, Any] | None
+    expendable: list[str]
+    record: bool
+    finish: bool
+    rebuilt: bool
+
+
+class OldKeyRow(TypedDict):
+    """A key to remove."""
+
+    key: str
+    key_id: str | None
+    retire: bool
+    expendable: bool
+
+
+class Row(TypedDict):
+    """A declared key, and the keys to remove with its options."""
+
+    key: str
+    old: list[OldKeyRow]
+
+
+CHECK_VAULT: Step[None, None, None] = Step("check_vault")
+REMOVE_STATE: Step[None, None, None] = Step("remove_state")

@@ -1,0 +1,26 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of key_compromise, which runs only on the controller."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
+
+
+class Options(IncidentOptions):
+    """The module's options."""
+
+    key_ids: list[str]
+    certificate: str | None
+    host: str | None
+    rebuilt: bool
+    spared: list[str]
+    fleet: list[str]
+    #: By host, the result of private_key_info, not yet validated.
+    found: dict[str, Any] | None
+    revoke_first: bool
+    dest: str | None

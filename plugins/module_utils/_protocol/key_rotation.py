@@ -1,0 +1,173 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps, relays and result rows of key_rotation. key_rotation_info shares the step ``look``."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ExistingKeyItem,
+    PolicyOptions,
+    StateDirOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class AcmeServerOption(TypedDict):
+    """The ACME server that provides renewal information."""
+
+    directory: str
+    ca_cert: str | None
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of ``keys``."""
+
+    pin: str | None
+    usage: str | None
+    algorithm: str | None
+    certificate: str | None
+    request: str | None
+    rotation_dir: str | None
+    issuer_id: str | None
+    acme: AcmeServerOption | None
+    reuse_key: bool
+    split_shared: bool
+    destroy_unarchived: bool
+    archive: bool
+    mode: str | None
+    owner: str | None
+    group: str | None
+
+
+class RotationOptions(StateDirOptions, PolicyOptions):
+    """The options that key_rotation and key_rotation_info share."""
+
+    keys: list[KeyItem]
+
+
+class Options(RotationOptions):
+    """The module's options."""
+
+    state: str
+
+
+class PredecessorRow(TypedDict):
+    """A predecessor that is still on the host."""
+
+    key: str
+    key_id: str
+    #: When a rotation on this host replaced it.
+    replaced: str | None
+    #: No evidence suggests that it has encrypted data.
+    signs: bool
+    #: The digest of the sealed key in this host's receipt.
+    archived: str | None
+    modified: str
+
+
+class CurrentCertificate(TypedDict):
+    """The certificate in use; a member is None if it is unknown."""
+
+    not_before: str | None
+    not_after: str | None
+    issuer_id: str | None
+    #: Its DER in hexadecimal, only for an ACME issuer.
+    leaf: str | None
+
+
+class LookRow(CurrentCertificate):
+    """The observed state of a key, its successor (``next``) and its predecessors (``old``)."""
+
+    key: str
+    state: str
+    problem: str | None
+    key_id: str | None
+    algorithm: str | None
+    usage: str | None
+    modified: str | None
+    #: The digest of the sealed key in this host's receipt.
+    archived: str | None
+    #: The key file has no usage attribute, so another program generated it.
+    foreign: bool
+    #: A switch has started, and has not been announced.
+    begun: bool
+    old_key_id: str | None
+    next: str
+    next_key_id: str | None
+    next_archived: str | None
+    #: The successor is activated only after its archive is confirmed.
+    needs_archive: bool
+    old: list[PredecessorRow]
+
+
+class NextCertificate(TypedDict):
+    """A successor's certificate and CSR in PEM; a member is empty if it does not apply."""
+
+    certificate: str
+    request: str
+    #: The digest of the certificate file.
+    digest: str
+    problem: str
+    #: The names of the file's certificates that are not part of the chain.
+    unused: str
+
+
+class SuccessorCertificate(NextCertificate):
+    """A successor's certificate, with the usage in the successor's receipt."""
+
+    archived_usage: str
+
+
+class LookReply(TypedDict):
+    """The relay from the step ``look``."""
+
+    #: By key reference.
+    certificates: dict[str, SuccessorCertificate]
+    #: By key reference, the ID of each missing key that a receipt expects.
+    receipted: dict[str, str]
+    #: The IDs of the keys that rotations have replaced; only with the option ``key_ids``.
+    replaced: list[str]
+
+
+class CertificateVerdict(TypedDict, total=False):
+    """The controller's verdict on the certificate file with this digest; empty if it validated none."""
+
+    digest: str
+    problem: str | None
+
+
+class SwitchRequest(TypedDict):
+    """The relay to the step ``switch``."""
+
+    #: By key ID, the digest of the successor's sealed key.
+    confirmed: dict[str, str]
+    #: By key reference.
+    verdicts: dict[str, CertificateVerdict]
+
+
+class AnnouncedRequest(TypedDict):
+    """The IDs of the old keys of which the vault has archive records."""
+
+    recorded: list[str]
+
+
+class Row(TypedDict):
+    """The result for one item of ``keys``. If it has changed on the host, it has both key IDs."""
+
+    key: str
+    state: str
+    changed: bool
+    problem: str | None
+    certificate: str | None
+    key_id: str | None
+    old_key_id: str | None
+    old: str | None
+
+
+LOOK: Step[None, LookReply, LookRow] = Step("look")
+SWITCH: Step[SwitchRequest, None, Row] = Step("switch")
+ANNOUNCED: Step[AnnouncedRequest, None, Row] = Step("announced")

@@ -1,0 +1,49 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and result rows of key_rotation_info. Its only step is ``LOOK`` of key_rotation."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import RotationOptions
+
+
+class Options(RotationOptions):
+    """The module's options."""
+
+    recovery_groups: list[dict[str, Any]]
+    key_ids: list[str]
+    before: str | None
+    ahead: str
+    keep: str | None
+
+
+class OldKeyRow(TypedDict):
+    """A predecessor, and whether it is due for removal."""
+
+    key: str
+    key_id: str
+    replaced: str | None
+    signs: bool
+    retire: bool
+
+
+class Row(TypedDict):
+    """The result for one item of ``keys``."""
+
+    key: str
+    key_id: str | None
+    next: str
+    next_key_id: str | None
+    algorithm: str | None
+    usage: str | None
+    not_after: str | None
+    problem: str | None
+    state: str
+    reasons: list[str]
+    made: str | None
+    renewal_id: str | None
+    old: list[OldKeyRow]

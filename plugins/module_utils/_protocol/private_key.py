@@ -1,0 +1,133 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps, relays and result rows of private_key."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ExistingKeyItem,
+    PolicyOptions,
+    StateDirOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of ``keys``."""
+
+    usage: str | None
+    algorithm: str | None
+    state: str
+    regenerate: str
+    mode: str | None
+    owner: str | None
+    group: str | None
+    destroy_unarchived: bool
+    lost: str
+    certificate: str | None
+    certificates: list[str]
+    pin: str | None
+    archive: str
+    unwrap: bool
+    request: RequestOptions | None
+    accept_findings: list[str]
+    sealed: bool
+
+
+class Options(StateDirOptions, PolicyOptions):
+    """The module's options."""
+
+    recovery_groups: list[dict[str, Any]]
+    keys: list[KeyItem]
+
+
+class _TokenDescription(TypedDict, total=False):
+    """The member that only keys on tokens have."""
+
+    object_id: str | None
+
+
+class KeyDescription(_TokenDescription):
+    """The public facts of a key; all are None if there is no key."""
+
+    key_id: str | None
+    algorithm: str | None
+    usage: str | None
+    public_key: str | None
+    encrypted: bool | None
+    mode: str | None
+    owner: str | None
+    group: str | None
+
+
+class Row(KeyDescription):
+    """The result for one item of ``keys``."""
+
+    key: str
+    state: str
+    changed: bool
+    action: str
+
+
+class UnconfirmedRemoval(TypedDict):
+    """The fields of a ``key_removal.Removal``."""
+
+    key: str
+    key_id: str
+    reason: str | None
+    sealed_key: str | None
+    is_signing_key: bool
+    is_waived: bool
+
+
+class ProvisionRequest(TypedDict, total=False):
+    """The relay to the host for the default step and for ``confirmed``."""
+
+    #: The key references at which an archived key belongs.
+    belongs: list[str]
+    #: Allow the reply ``unlocated``, and return ``certificates``.
+    locate: bool
+    #: Only predict a change, so that the controller can compare it with a policy.
+    announce: bool
+    #: For the step ``confirmed``: by key ID, the digest of the sealed key that the controller found in the vault.
+    confirmed: dict[str, str]
+
+
+class ProvisionReply(TypedDict, total=False):
+    """The relay from the host. With ``unlocated``, ``unconfirmed`` or ``announced``, nothing was changed."""
+
+    #: By key ID, the usage of each receipt without a location that may belong to a missing key.
+    unlocated: dict[str, str]
+    #: The keys that are removed only if the controller confirms their archives.
+    unconfirmed: list[UnconfirmedRemoval]
+    #: The rows are a prediction.
+    announced: bool
+    #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).
+    proofs: dict[str, str]
+    #: By key reference, the ID of each missing key that a receipt expects.
+    receipted: dict[str, str]
+    #: The base64 certificates of the keys that are kept.
+    certificates: list[str]
+
+
+class ProveRequest(TypedDict):
+    """The IDs of the existing signing keys whose proofs the controller needs."""
+
+    prove: list[str]
+
+
+class ProveReply(TypedDict):
+    """The base64 proofs, by key ID."""
+
+    proofs: dict[str, str]
+
+
+PROVISION: Step[ProvisionRequest | None, ProvisionReply | None, Row] = Step(None)
+CONFIRMED: Step[ProvisionRequest, ProvisionReply | None, Row] = Step("confirmed")
+#: Changes nothing.
+PROVE: Step[ProveRequest, ProveReply, None] = Step("prove")
