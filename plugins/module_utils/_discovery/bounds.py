@@ -72,7 +72,7 @@ def _make_expression(pattern: str) -> str:
     return re.escape(pattern).replace(r"\*", "[^/]*").replace(r"\?", "[^/]")
 
 
-def _match_any(expressions: list[str]) -> Callable | None:
+def _match_any(expressions: list[str]) -> Callable[[str], re.Match[str] | None] | None:
     return re.compile("(?:" + "|".join(expressions) + r")\Z", re.S).match if expressions else None
 
 

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import CertificatePaths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -74,7 +75,7 @@ def list_candidates(key: Place, own: Sequence[PlacedCertificate], problems: list
     return sorted(found, key=lambda file: _rank(file, key.path))
 
 
-def _rank(file: CertificateFile, key: str) -> tuple:
+def _rank(file: CertificateFile, key: str) -> tuple[bool, bool, int, bool, bool, bool, str]:
     shared = len(os.path.commonpath([file.path, key]))
     has_other_name = os.path.basename(file.path).split(".")[0] != os.path.basename(key).split(".")[0]
     is_backup = not file.path.endswith(_EXTENSIONS)
@@ -104,7 +105,7 @@ def _read(path: str, key: Place, problems: list[str], is_copy: bool = False) -> 
 
 def find_copies(
     key: Place, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
-) -> dict[str, str]:
+) -> CertificatePaths:
     """The paths for ``leaf``, ``chain`` and ``fullchain`` whose content already agrees with the chosen file."""
     directories = {os.path.dirname(key.path), os.path.dirname(chosen.path)}
     near = [
@@ -115,12 +116,17 @@ def find_copies(
         and file.path.endswith(_EXTENSIONS)
         and _read(file.path, key, problems, is_copy=True)
     ]
-    found = {
-        "leaf": [file.path for file in near if not file.chain],
-        "chain": _list_chains(key, chosen, problems) if chosen.chain or chosen.path != key.path else [],
-        "fullchain": [file.path for file in near if chosen.chain and file.chain == chosen.chain],
-    }
-    return {name: paths[0] for name, paths in found.items() if paths}
+    leaves = [file.path for file in near if not file.chain]
+    chains = _list_chains(key, chosen, problems) if chosen.chain or chosen.path != key.path else []
+    full_chains = [file.path for file in near if chosen.chain and file.chain == chosen.chain]
+    copies: CertificatePaths = {}
+    if leaves:
+        copies["leaf"] = leaves[0]
+    if chains:
+        copies["chain"] = chains[0]
+    if full_chains:
+        copies["fullchain"] = full_chains[0]
+    return copies
 
 
 def _list_chains(key: Place, chosen: CertificateFile, problems: list[str]) -> list[str]:

@@ -17,6 +17,13 @@ import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import (
+    CertificateDescription,
+    CommonDescription,
+    RequestDescription,
+    SubjectAndExpiry,
+    UsageDescription,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -52,7 +59,7 @@ _SUBJECT_KEY_ID = "2.5.29.14"
 _AUTHORITY_KEY_ID = "2.5.29.35"
 
 
-def describe_certificate(facts: CertificateFacts) -> dict:
+def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
     """The public facts of a certificate, as the module returns them (without its paths)."""
     known = certificate_parts.read(facts.der, tolerant=True)
     serial, dummy, issuer, validity, subject = known.fields[:5]
@@ -71,19 +78,21 @@ def describe_certificate(facts: CertificateFacts) -> dict:
     }
 
 
-def request(facts: CertificateFacts) -> dict:
+def request(facts: CertificateFacts) -> RequestDescription:
     """The public facts of a certificate request, as the module returns them (without its paths)."""
     known = certificate_parts.read(facts.der, tolerant=True)
     return {**_describe_common(facts, known), "subject": _read_name(known.fields[1]), **_describe_usages(facts)}
 
 
-def describe_subject_and_end(facts: CertificateFacts) -> dict:
+def describe_subject_and_end(facts: CertificateFacts) -> SubjectAndExpiry:
     """The subject, and the end of a certificate (None for a request)."""
-    row = request(facts) if facts.kind == certificate_parts.REQUEST else describe_certificate(facts)
-    return {"subject": row["subject"], "not_after": row.get("not_after")}
+    if facts.kind == certificate_parts.REQUEST:
+        return {"subject": request(facts)["subject"], "not_after": None}
+    row = describe_certificate(facts)
+    return {"subject": row["subject"], "not_after": row["not_after"]}
 
 
-def _describe_common(facts: CertificateFacts, known: certificate_parts.Parts) -> dict:
+def _describe_common(facts: CertificateFacts, known: certificate_parts.Parts) -> CommonDescription:
     return {
         "key_id": facts.key_id,
         "algorithm": _find_algorithm(known.public_key),
@@ -98,7 +107,7 @@ def _find_algorithm(public_key: bytes) -> str | None:
         return None
 
 
-def _describe_usages(facts: CertificateFacts) -> dict:
+def _describe_usages(facts: CertificateFacts) -> UsageDescription:
     purposes = facts.extended_key_usage
     named = (
         None

@@ -30,8 +30,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates, reading, ssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 #: Bytes of a certificate that is returned whole.
 _LARGEST_CONTENT = 32 * 1024
@@ -58,7 +60,7 @@ class Searched:
     seconds: float
 
 
-def run(options: dict | None, places: ssh.SshPlaces) -> Searched | None:
+def run(options: protocol.SearchOptions | None, places: ssh.SshPlaces) -> Searched | None:
     """Search as the option ``search`` says; None without it.
 
     Raises:
@@ -91,7 +93,7 @@ def run(options: dict | None, places: ssh.SshPlaces) -> Searched | None:
     return Searched(inventory, findings, options["max_results"], options["contents"], time.monotonic() - start)
 
 
-def _sort_folders(options: dict) -> tuple[list[str], list[str]]:
+def _sort_folders(options: protocol.SearchOptions) -> tuple[list[str], list[str]]:
     """The existing folders, and a sentence for each other path."""
     paths = options["paths"]
     missing_paths = options["missing_paths"]
@@ -102,7 +104,12 @@ def _sort_folders(options: dict) -> tuple[list[str], list[str]]:
     return folders, [f"{reading.show(path)}: {folder_certificates.NO_FOLDER}" for path in missing]
 
 
-def make_return_values(searched: Searched | None) -> dict:
+def build_found_item(key: str) -> protocol.KeyItem:
+    """Return an item with default options for a key that was found, and that the option ``keys`` does not name."""
+    return protocol.KeyItem(key=key, passphrase=None, pin=None, usage=None, certificate=None, certificates=[])
+
+
+def make_return_values(searched: Searched | None) -> protocol.ReturnValues:
     """The module's return values beside ``results`` and ``not_looked_at``."""
     if searched is None:
         return {}
@@ -111,15 +118,12 @@ def make_return_values(searched: Searched | None) -> dict:
     certified, beyond = _choose_first(inventory.certificates, keys, searched.most)
     requested, more = _choose_first(inventory.requests, keys, searched.most)
     public_keys: dict[str, str] = {}
-    rows = {
+    return {
         "certificates": [_make_certificate_row(placed, public_keys, keys, searched.contents) for placed in certified],
         "certificate_requests": [
-            _make_certificate_row(placed, public_keys, keys, searched.contents) for placed in requested
+            _build_request_row(placed, public_keys, keys, searched.contents) for placed in requested
         ],
         "authorized_keys": [_make_entry_row(placed, public_keys, keys) for placed in inventory.entries],
-    }
-    return {
-        **rows,
         "public_keys": public_keys,
         "searched": {
             "files": inventory.files,
@@ -148,20 +152,33 @@ def _choose_first(
 
 def _make_certificate_row(
     placed: PlacedCertificate, public_keys: dict[str, str], keys: set[str], with_content: bool
-) -> dict:
+) -> protocol.CertificateRow:
     facts = placed.facts
-    is_request = facts.kind == certificate_parts.REQUEST
-    row = describe.request(facts) if is_request else describe.describe_certificate(facts)
+    row = describe.describe_certificate(facts)
     _keep_public_key(certificate_parts.read(facts.der, tolerant=True).public_key, facts.key_id, public_keys, keys)
     paths = [reading.show(path) for path in placed.paths]
     # Roots are most of what every host has, and nobody needs them: a chain ends at what the controller trusts.
-    is_root = row.get("ca") and row.get("self_signed")
-    content = (
-        base64.b64encode(facts.der).decode("ascii")
-        if with_content and not (is_root or facts.has_secret) and len(facts.der) <= _LARGEST_CONTENT
-        else None
-    )
+    is_root = row["ca"] and row["self_signed"]
+    content = _encode_content(facts) if with_content and not is_root else None
     return {"paths": paths, "more_paths": placed.more_paths, **row, "content": content}
+
+
+def _build_request_row(
+    placed: PlacedCertificate, public_keys: dict[str, str], keys: set[str], with_content: bool
+) -> protocol.RequestRow:
+    facts = placed.facts
+    row = describe.request(facts)
+    _keep_public_key(certificate_parts.read(facts.der, tolerant=True).public_key, facts.key_id, public_keys, keys)
+    paths = [reading.show(path) for path in placed.paths]
+    content = _encode_content(facts) if with_content else None
+    return {"paths": paths, "more_paths": placed.more_paths, **row, "content": content}
+
+
+def _encode_content(facts: CertificateFacts) -> str | None:
+    """Return the DER in Base64, or None if it contains a secret or is too large."""
+    if facts.has_secret or len(facts.der) > _LARGEST_CONTENT:
+        return None
+    return base64.b64encode(facts.der).decode("ascii")
 
 
 def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], keys: set[str]) -> None:
@@ -169,7 +186,7 @@ def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str]
         public_keys[key_id] = base64.b64encode(public_key).decode("ascii")
 
 
-def _make_entry_row(placed: PlacedEntry, public_keys: dict[str, str], keys: set[str]) -> dict:
+def _make_entry_row(placed: PlacedEntry, public_keys: dict[str, str], keys: set[str]) -> protocol.AuthorizedKeyRow:
     entry = placed.entry
     place = placed.place
     key_id = algorithm = None

@@ -23,10 +23,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     WrongPin,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import read_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    KeyItem,
+    TokenItem,
+    TokenRow,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -51,7 +57,7 @@ class KeyOnToken:
         error: why something cannot be read, or None.
     """
 
-    item: dict = field(repr=False)
+    item: KeyItem = field(repr=False)
     by_search: bool = False
     token: TokenFacts | None = None
     private: TokenObject | None = field(default=None, repr=False)
@@ -64,7 +70,7 @@ class KeyOnToken:
         """Whether the token has it."""
         return self.private is not None
 
-    def row(self) -> dict | None:
+    def row(self) -> TokenRow | None:
         """What the module returns of its place, or None without a token."""
         token = self.token
         private = self.private
@@ -92,6 +98,10 @@ class _Surveyed:
     not_looked_at: tuple[str, ...] = ()
 
 
+#: The tokens that were read so far, by library path and slot ID.
+_SurveyedTokens = dict[tuple[str, int], _Surveyed]
+
+
 @dataclass(frozen=True)
 class Looked:
     """What is on the tokens.
@@ -109,7 +119,7 @@ class Looked:
     not_looked_at: tuple[str, ...]
 
 
-def look(items: Sequence[dict], tokens: Sequence[dict]) -> Looked:
+def look(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> Looked:
     """Look at keys and whole tokens.
 
     Args:
@@ -119,7 +129,7 @@ def look(items: Sequence[dict], tokens: Sequence[dict]) -> Looked:
     Raises:
         OptionError, WrongPin: with the item's name in front.
     """
-    known: dict[tuple[str, int], _Surveyed] = {}
+    known: _SurveyedTokens = {}
     problems: list[str] = []
     # Searched first: these have the PIN that the items may leave out.
     searched = [token for number, item in enumerate(tokens) for token in _search(number, item, known, problems)]
@@ -142,7 +152,7 @@ def _pool_all_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.Pool) -> tu
     return tuple(replace(key, facts=pool.facts(key.facts)) if key.facts else key for key in keys)
 
 
-def _search(number: int, item: dict, known: dict, problems: list[str]) -> list[_Surveyed]:
+def _search(number: int, item: TokenItem, known: _SurveyedTokens, problems: list[str]) -> list[_Surveyed]:
     try:
         named, pin = read_token(item)
         try:
@@ -156,7 +166,7 @@ def _search(number: int, item: dict, known: dict, problems: list[str]) -> list[_
         raise type(error)(f"tokens[{number}]: {error}") from error
 
 
-def _survey(named: TokenUri, pin: str | None, known: dict) -> list[_Surveyed]:
+def _survey(named: TokenUri, pin: str | None, known: _SurveyedTokens) -> list[_Surveyed]:
     """The tokens that the URI names, each surveyed once per task, and once more when only now there is a PIN."""
     path = str(named.module_path)
     library = libraries.load(path)
@@ -177,7 +187,7 @@ def _read(path: str, facts: TokenFacts, token: Any, pin: str | None) -> _Surveye
         return _Surveyed(path, facts, pin is not None, token_objects, *token_certificates.read(token_objects, facts))
 
 
-def _look_at_named(item: dict, known: dict) -> KeyOnToken:
+def _look_at_named(item: KeyItem, known: _SurveyedTokens) -> KeyOnToken:
     if item.get("passphrase") is not None:
         raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
     named = reference.parse(item["key"]).uri
@@ -191,13 +201,13 @@ def _look_at_named(item: dict, known: dict) -> KeyOnToken:
     return _select(item, named, surveyed[0])
 
 
-def _read_pin(item: dict, named: TokenUri) -> str | None:
+def _read_pin(item: KeyItem, named: TokenUri) -> str | None:
     if item.get("pin") is not None and named.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
     return session.read_pin_file(named.pin_file) if named.pin_file else item.get("pin")
 
 
-def _select(item: dict, named: TokenUri, token: _Surveyed) -> KeyOnToken:
+def _select(item: KeyItem, named: TokenUri, token: _Surveyed) -> KeyOnToken:
     wanted_id = None if named.object_id is None else named.object_id.hex()
     mine = [key for key in _list_private(token.objects) if named.label in (None, key.label)]
     fitting = [key for key in mine if wanted_id in (None, key.object_id)]
@@ -231,7 +241,7 @@ def _add_facts(key: KeyOnToken) -> KeyOnToken:
 
 def _describe_key(token: _Surveyed, key: TokenObject) -> KeyOnToken:
     text = uri.text_of(token.library, token.facts.serial, token.facts.label, key.label, key.object_id)
-    return _add_facts(KeyOnToken({"key": text}, True, token.facts, key))
+    return _add_facts(KeyOnToken(host_search.build_found_item(text), True, token.facts, key))
 
 
 def _read_name(token: TokenFacts, key: TokenObject) -> tuple[str, str, str, str]:

@@ -27,6 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, WrongPassphrase
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, proposed_usage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    CertificatePaths,
+    ProposalRow,
+    ProposedItem,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -67,14 +72,16 @@ class _Host:
 class _Proposal:
     """One row of ``proposals``, while it is built."""
 
-    item: dict
+    item: ProposedItem
     obstacles: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     #: ``java_default``, ``passphrase`` for any other password, or None.
     protection: str | None = None
 
 
-def propose(inventory: Inventory, evidence: Mapping[str, Evidence], state_dir: str, problems: list[str]) -> list[dict]:
+def propose(
+    inventory: Inventory, evidence: Mapping[str, Evidence], state_dir: str, problems: list[str]
+) -> list[ProposalRow]:
     """The return value ``proposals``.
 
     Args:
@@ -97,7 +104,13 @@ def propose(inventory: Inventory, evidence: Mapping[str, Evidence], state_dir: s
         if found.key.facts or found.place.path not in partly_closed
     ]
     _separate(proposals)
-    return [vars(proposal) for proposal in proposals]
+    return [_build_row(proposal) for proposal in proposals]
+
+
+def _build_row(proposal: _Proposal) -> ProposalRow:
+    return ProposalRow(
+        item=proposal.item, obstacles=proposal.obstacles, notes=proposal.notes, protection=proposal.protection
+    )
 
 
 def _is_closed_rest(found: PlacedKey) -> bool:
@@ -185,7 +198,8 @@ def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
         item["mode"] = f"{key_files.read_mode(host_search.mode_of(place)):04o}"
     except OptionError:
         proposal.notes.append(f'its mode {host_search.mode_of(place)} is not allowed for a key; set mode: "0600"')
-    item.update(owner=host_search.owner_of(place), group=host_search.group_of(place))
+    item["owner"] = host_search.owner_of(place)
+    item["group"] = host_search.group_of(place)
     if place.links > 1:
         proposal.obstacles.append("the file has other hard links, which would keep the old key; remove them")
 
@@ -200,13 +214,13 @@ def _add_certificate(
         files.insert(0, CertificateFile(place.path, inside[0]))
     elif inside and not (files and files[0].path == place.path):
         proposal.obstacles.append("its certificate is not the first one in its file; move it before the chain")
-    paths = {}
+    paths: CertificatePaths = {}
     if files:
         paths = {"certificate": files[0].path, **certificate_choice.find_copies(place, files[0], files[1:], problems)}
         if rivals := [file.path for file in files if file.is_valid and file.leaf.der != files[0].leaf.der]:
             proposal.obstacles.append(f"it has another valid certificate in {_list_some(rivals)}; name the one in use")
     proposal.item.update(paths)
-    if others := sorted({path for placed in own for path in placed.paths} - {*paths.values()}):
+    if others := sorted({path for placed in own for path in placed.paths}.difference(paths.values())):
         more = sum(placed.more_paths for placed in own)
         proposal.notes.append(
             f"also has a certificate of this key, and is not kept current: {_list_some(others, more)}"

@@ -24,6 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import ProposedRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     eligibility,
     request_profiles,
@@ -103,15 +105,17 @@ def _name_purposes(certificate: CertificateFacts) -> list[str]:
     return [usages.name_extended_key_usage(oid) for oid in dict.fromkeys(certificate.extended_key_usage or ())]
 
 
-def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> dict:
+def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> ProposedRequest:
     """The members of ``request`` that ask for the same subject, names and purposes again.
 
     Raises:
         OptionError: a CSR cannot ask for exactly these.
     """
     subject = describe.describe_certificate(certificate)["subject"] or ""
-    request = {
-        "subject": subject.replace(_EMAIL_ADDRESS, "emailAddress="),
+    subject = subject.replace(_EMAIL_ADDRESS, "emailAddress=")
+    request: PartialContentOptions = {
+        "subject": subject,
+        "subject_alt_name": [],
         "extended_key_usage": _name_purposes(certificate),
         "certificate_authority": usage == "certificate_signing",
     }
@@ -127,4 +131,13 @@ def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> di
         *(x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType),
     ) as error:
         raise OptionError(f"a CSR cannot be derived from its certificate ({error}); write request by hand") from error
-    return {name: value for name, value in request.items() if value}
+    proposed: ProposedRequest = {}
+    if subject:
+        proposed["subject"] = subject
+    if request["extended_key_usage"]:
+        proposed["extended_key_usage"] = request["extended_key_usage"]
+    if request["certificate_authority"]:
+        proposed["certificate_authority"] = True
+    if request["subject_alt_name"]:
+        proposed["subject_alt_name"] = request["subject_alt_name"]
+    return proposed

@@ -18,9 +18,8 @@ from __future__ import annotations
 import base64
 import os
 import re
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, replace
-from typing import Any
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
@@ -35,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader, is_encrypted
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     eligibility,
     encryption_evidence,
@@ -45,6 +45,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     usages,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import inspected_tokens
 
 #: Certificates, and places of SSH, that are returned per key; all count. Whoever copies both would multiply them.
 _MOST_REPORTED = 32
@@ -63,10 +66,10 @@ class _Looked:
         error: why something cannot be read, or None.
         by_search: it was found by the search, and is not named.
         part: its number in a file with several keys, or None.
-        on_token: ``inspect_tokens.KeyOnToken`` of a key on a token; None for a file.
+        on_token: None for a key in a file.
     """
 
-    item: dict = field(repr=False)
+    item: protocol.KeyItem = field(repr=False)
     path: str
     place: Place | None = None
     encrypted: bool | None = None
@@ -76,15 +79,16 @@ class _Looked:
     error: KeyopsError | None = None
     by_search: bool = False
     part: int | None = None
-    on_token: Any = None
+    on_token: inspected_tokens.KeyOnToken | None = None
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
     state_dir = _receipts.choose_state_dir(params["state_dir"])
     places = ssh.SshPlaces(extra=tuple(params["authorized_keys"]))
-    searched = host_search.run(params["search"], places)
+    search_options = params["search"]
+    searched = host_search.run(search_options, places)
     tokens = _look_at_tokens(task)
     on_tokens = iter(tokens.named if tokens else ())
     files = KeyReader()
@@ -105,19 +109,28 @@ def run(task: HostTask) -> FlowResult:
     left_out = [*searched.findings.not_looked_at, *host_search.explain_not_returned(searched)] if searched else []
     receipts, unreadable = _receipts.read_all(state_dir) if searched else ([], [])
     left_out += tokens.not_looked_at if tokens else ()
-    shown = [{name: value for name, value in asdict(each).items() if name != "place"} for each in receipts]
-    more = {"receipts": shown} if searched else {}
-    if searched and params["search"].get("propose"):
-        more["proposals"] = _propose(searched, gathered, state_dir, left_out)
-    not_looked_at = list(dict.fromkeys([*left_out, *unreadable, *gathered.not_looked_at]))
-    return FlowResult(
-        False, results, extra={**host_search.make_return_values(searched), **more, "not_looked_at": not_looked_at}
+    extra = host_search.make_return_values(searched)
+    if searched:
+        extra["receipts"] = [_build_receipt_row(receipt) for receipt in receipts]
+    if searched and search_options and search_options.get("propose"):
+        extra["proposals"] = _propose(searched, gathered, state_dir, left_out)
+    extra["not_looked_at"] = list(dict.fromkeys([*left_out, *unreadable, *gathered.not_looked_at]))
+    return FlowResult(False, results, extra=extra)
+
+
+def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:
+    return protocol.ReceiptRow(
+        key_id=receipt.key_id,
+        usage=receipt.usage,
+        sealed_key=receipt.sealed_key,
+        log_number=receipt.log_number,
+        log_digest=receipt.log_digest,
     )
 
 
 def _propose(
     searched: host_search.Searched, gathered: evidence_gathering.Gathered, state_dir: str, problems: list[str]
-) -> list[dict]:
+) -> list[protocol.ProposalRow]:
     # Not at the top: audits need none of it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import proposals
 
@@ -125,8 +138,8 @@ def _propose(
     return proposals.propose(searched.inventory, evidence, state_dir, problems)
 
 
-def _look_at_tokens(task: HostTask) -> Any:
-    """``inspect_tokens.Looked``, or None when no token is named."""
+def _look_at_tokens(task: HostTask[protocol.Options]) -> inspected_tokens.Looked | None:
+    """Read the keys on tokens; return None if the task names no token."""
     items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     searched = task.params.get("tokens") or []
     if not items and not searched:
@@ -140,14 +153,22 @@ def _look_at_tokens(task: HostTask) -> Any:
         return inspected_tokens.look(items, searched)
 
 
-def _look_at_token(key: Any) -> _Looked:
+def _look_at_token(key: inspected_tokens.KeyOnToken) -> _Looked:
     container = key.facts.container if key.facts else None
-    more = {"facts": key.facts, "named": key.named, "error": key.error, "by_search": key.by_search, "on_token": key}
-    return _Looked(key.item, "", container=container, **more)
+    return _Looked(
+        key.item,
+        "",
+        container=container,
+        facts=key.facts,
+        named=key.named,
+        error=key.error,
+        by_search=key.by_search,
+        on_token=key,
+    )
 
 
 def _gather_findings(
-    searched: host_search.Searched | None, tokens: Any, files: KeyReader
+    searched: host_search.Searched | None, tokens: inspected_tokens.Looked | None, files: KeyReader
 ) -> folder_certificates.Findings:
     """What the search found, with the certificates on tokens and in PKCS#12 files."""
     before = searched.findings if searched else folder_certificates.Findings()
@@ -155,7 +176,7 @@ def _gather_findings(
     return replace(before, certificates=(*before.certificates, *more), opened=frozenset(files.opened))
 
 
-def _look(item: dict, files: KeyReader) -> _Looked:
+def _look(item: protocol.KeyItem, files: KeyReader) -> _Looked:
     path, dummy = reference.parse_stored(item["key"])
     if not os.path.lexists(path):
         return _Looked(item, path)
@@ -181,7 +202,7 @@ def _list_searched_keys(searched: host_search.Searched | None, named: set[str]) 
     keys = searched.inventory.keys if searched else ()
     return [
         _Looked(
-            {"key": key.place.path},
+            host_search.build_found_item(key.place.path),
             key.place.path,
             key.place,
             key.key.encrypted,
@@ -199,15 +220,13 @@ def _list_searched_keys(searched: host_search.Searched | None, named: set[str]) 
 def _make_subject(key: _Looked) -> evidence_gathering.Subject:
     if key.facts is None:
         raise AssertionError("only keys that were read come here")
-    return evidence_gathering.Subject(
-        key.facts, key.path, key.item.get("usage"), key.named, bool(key.item.get("accept_declared_usage"))
-    )
+    return evidence_gathering.Subject(key.facts, key.path, key.item.get("usage"), key.named)
 
 
-def _make_row(key: _Looked, known: Evidence | None = None, receipt: Receipt | None = None) -> dict:
+def _make_row(key: _Looked, known: Evidence | None = None, receipt: Receipt | None = None) -> protocol.Row:
     facts = key.facts
     place = key.place
-    row = {
+    return {
         "key": reading.show(key.item["key"]),
         "found": key.by_search,
         "part": key.part,
@@ -228,8 +247,8 @@ def _make_row(key: _Looked, known: Evidence | None = None, receipt: Receipt | No
         "token": key.on_token.row() if key.on_token else None,
         "evidence": _make_evidence_row(key.item, known, receipt) if known else None,
         "error": _make_error_row(key.error),
+        **_judge(key, known),
     }
-    return {**row, **_judge(key, known)}
 
 
 def _is_encrypted(file: safe_files.ExistingFile) -> bool | None:
@@ -245,7 +264,7 @@ def _write_pem(public_key: bytes) -> str:
     return f"-----BEGIN PUBLIC KEY-----\n{lines}\n-----END PUBLIC KEY-----\n"
 
 
-def _judge(key: _Looked, known: Evidence | None) -> dict:
+def _judge(key: _Looked, known: Evidence | None) -> protocol.Eligibility:
     """What archiving would say; a key of which something could not be read is not archivable, and not refused."""
     if known is None or key.error:
         return {"archivable": False, "refusal": None}
@@ -256,31 +275,35 @@ def _judge(key: _Looked, known: Evidence | None) -> dict:
     return {"archivable": True, "refusal": None}
 
 
-def _make_error_row(error: KeyopsError | None) -> dict | None:
+def _make_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
     return {"class": type(error).__name__, "message": str(error)} if error else None
 
 
-def _find_reason_to_keep(item: Mapping[str, Any], known: Evidence) -> str | None:
+def _find_reason_to_keep(item: protocol.KeyItem, known: Evidence) -> str | None:
     """Return why the key may have encrypted data. The item's ``certificate`` counts as it does for private_key."""
-    if not item.get("certificate") or not encryption_evidence.depends_on_certificates(known.facts, item.get("usage")):
+    path = item.get("certificate")
+    if not path or not encryption_evidence.depends_on_certificates(known.facts, item.get("usage")):
         return encryption_evidence.may_have_encrypted(known)
     try:
-        own = certificate_files.read_own(item["certificate"], known.facts.key_id, item.get("passphrase"))
+        own = certificate_files.read_own(path, known.facts.key_id, item.get("passphrase"))
     except KeyopsError as error:
         return f"its certificate cannot be read, and may allow encryption: {error}"
     return encryption_evidence.may_have_encrypted(replace(known, named=(*known.named, *own)))
 
 
-def _make_evidence_row(item: Mapping[str, Any], known: Evidence, receipt: Receipt | None) -> dict:
+def _make_evidence_row(item: protocol.KeyItem, known: Evidence, receipt: Receipt | None) -> protocol.EvidenceRow:
     certificates = [(key, True) for key in known.named] + [(key, False) for key in known.nearby[:_MOST_REPORTED]]
     return {
         "certificates": [_make_certificate_row(key, named, known.facts.key_id) for key, named in certificates],
         "certified_usages": _list_certified_usages(known),
         "may_have_encrypted": _find_reason_to_keep(item, known),
         "ssh_uses": list(known.ssh_uses[:_MOST_REPORTED]),
-        "receipt": receipt
-        and {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number},
+        "receipt": _build_evidence_receipt(receipt) if receipt else None,
     }
+
+
+def _build_evidence_receipt(receipt: Receipt) -> protocol.EvidenceReceipt:
+    return {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number}
 
 
 def _list_certified_usages(known: Evidence) -> list[str]:
@@ -291,9 +314,17 @@ def _list_certified_usages(known: Evidence) -> list[str]:
     return sorted(frozenset().union(*shown))
 
 
-def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> dict:
+def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
     purposes = key.extended_key_usage
-    described = describe.describe_certificate(key) if key.kind == "certificate" else describe.request(key)
+    if key.kind == "certificate":
+        described = describe.describe_certificate(key)
+        subject = described["subject"]
+        not_before = described["not_before"]
+        not_after = described["not_after"]
+    else:
+        subject = describe.request(key)["subject"]
+        not_before = None
+        not_after = None
     return {
         "source": key.source,
         "kind": key.kind,
@@ -301,5 +332,7 @@ def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> di
         "for_this_key": key.key_id == key_id,
         "key_usage": None if key.key_usage is None else list(key.key_usage),
         "extended_key_usage": None if purposes is None else [usages.name_extended_key_usage(oid) for oid in purposes],
-        **{name: described.get(name) for name in ("subject", "not_before", "not_after")},
+        "subject": subject,
+        "not_before": not_before,
+        "not_after": not_after,
     }

@@ -14,14 +14,15 @@ from __future__ import annotations
 import datetime
 import fnmatch
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import AcceptedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
 
-_NARROWING = ("host", "place", "key_id", "fingerprint")
 _LONGEST = datetime.timedelta(days=366)
 #: Wildcards in a place.
 _WILD = re.compile(r"[*?\[]")
@@ -61,7 +62,16 @@ class Accepted:
     is_over: bool
 
 
-def read_acceptances(options: Sequence[Mapping], today: datetime.date) -> list[Acceptance]:
+class _Narrowing(TypedDict):
+    """The members that restrict an acceptance to some findings of its kind."""
+
+    host: str | None
+    place: str | None
+    key_id: str | None
+    fingerprint: str | None
+
+
+def read_acceptances(options: Sequence[AcceptedItem], today: datetime.date) -> list[Acceptance]:
     """The acceptances of the option.
 
     Raises:
@@ -70,7 +80,7 @@ def read_acceptances(options: Sequence[Mapping], today: datetime.date) -> list[A
     return [_read(item, f"accepted[{number}]", today) for number, item in enumerate(options)]
 
 
-def _read(item: Mapping, option: str, today: datetime.date) -> Acceptance:
+def _read(item: AcceptedItem, option: str, today: datetime.date) -> Acceptance:
     kind = finding_kinds.BY_NAME.get(str(item["id"]))
     if kind is None:
         raise OptionError(
@@ -83,15 +93,20 @@ def _read(item: Mapping, option: str, today: datetime.date) -> Acceptance:
     )
 
 
-def _read_narrowing(item: Mapping, option: str) -> dict[str, str | None]:
+def _read_narrowing(item: AcceptedItem, option: str) -> _Narrowing:
     """What the acceptance is narrowed by."""
-    narrow = {name: str(item[name]) if item.get(name) is not None else None for name in _NARROWING}
+    narrow = _Narrowing(
+        host=_read_optional_text(item.get("host")),
+        place=_read_optional_text(item.get("place")),
+        key_id=_read_optional_text(item.get("key_id")),
+        fingerprint=_read_optional_text(item.get("fingerprint")),
+    )
     if not any(narrow.values()):
         raise OptionError(
             f"{option}: specify host, place, key_id or fingerprint; a finding ID cannot be accepted everywhere"
         )
     place = narrow["place"] or ""
-    alone = not any(narrow[name] for name in _NARROWING if name != "place")
+    alone = not (narrow["host"] or narrow["key_id"] or narrow["fingerprint"])
     if alone and _WILD.search(place) and not _NARROW.match(place):
         raise OptionError(
             f"{option}.place: {place!r} is too broad for all hosts; begin it with a complete directory name, such as "
@@ -100,7 +115,11 @@ def _read_narrowing(item: Mapping, option: str) -> dict[str, str | None]:
     return narrow
 
 
-def _read_end(item: Mapping, option: str, today: datetime.date) -> datetime.date:
+def _read_optional_text(value: object) -> str | None:
+    return None if value is None else str(value)
+
+
+def _read_end(item: AcceptedItem, option: str, today: datetime.date) -> datetime.date:
     """The last day."""
     text = str(item["expires"])
     try:

@@ -11,6 +11,7 @@ watched only if the inventory has no recovery groups.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -37,7 +38,7 @@ _REMEDIES = {
 }
 
 
-def list_agent_keys(vault: VaultSeen | None, current: Sequence[Mapping]) -> frozenset[str]:
+def list_agent_keys(vault: VaultSeen | None, current: Sequence[Mapping[str, Any]]) -> frozenset[str]:
     """Key IDs of all certificates of the agents, recorded and configured."""
     key_ids = set()
     for record in list_latest_records(vault):
@@ -48,7 +49,7 @@ def list_agent_keys(vault: VaultSeen | None, current: Sequence[Mapping]) -> froz
     return frozenset(key_ids - {""})
 
 
-def find_agent_problems(vault: VaultSeen, current: Sequence[Mapping], moment: Moment) -> Iterator[Finding]:
+def find_agent_problems(vault: VaultSeen, current: Sequence[Mapping[str, Any]], moment: Moment) -> Iterator[Finding]:
     """Certificates that expire, agents who cannot approve, and groups with too few valid certificates or proofs.
 
     One finding per certificate, agent, and group with the same agents, however many records name them.
@@ -56,7 +57,7 @@ def find_agent_problems(vault: VaultSeen, current: Sequence[Mapping], moment: Mo
     yield from _find_expiring(list(_read_current(current)) or _list_recorded(vault), moment)
     agents = vault.survey.roster.agents
     yield from (_make_unavailable(agent) for agent in agents if not agent.can_approve)
-    alike: dict[tuple, list[Route]] = {}
+    alike: dict[tuple[str, int, str], list[Route]] = {}
     for found in vault.survey.keys.values():
         # Of each group, its best route. A key without any is a finding of its own.
         for route in {route.group.name: route for route in reversed(found.routes) if route.margin >= 0}.values():
@@ -138,7 +139,7 @@ def _join_ids(route: Route) -> str:
     return ",".join(agent.agent_id for agent in route.group.agents)
 
 
-def _read_current(groups: Sequence[Mapping]) -> Iterator[tuple[str, str, bytes]]:
+def _read_current(groups: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str, bytes]]:
     """Name of the agent, purpose and DER of each certificate in ``recovery_groups``; what is none is left out."""
     for group in groups:
         for agent in group.get("agents") or ():

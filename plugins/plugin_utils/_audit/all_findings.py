@@ -59,7 +59,7 @@ class Wanted:
 
     policy: Policy | None
     moment: Moment
-    recovery_groups: Sequence[Mapping] = ()
+    recovery_groups: Sequence[Mapping[str, Any]] = ()
     trust_anchors: Sequence[str] = ()
     weak_keys: str = "auto"
     tokens: Mapping[str, Any] = field(default_factory=dict)
@@ -142,8 +142,8 @@ def _gather_signing(
     archived = set(vault.records) if vault else set()
     places: dict[str, list[KeySeen]] = {}
     for key in all_keys:
-        if key.key_id in archived:
-            places.setdefault(key.key_id, []).append(key)  # type: ignore[arg-type]
+        if key.key_id is not None and key.key_id in archived:
+            places.setdefault(key.key_id, []).append(key)
     certificates: dict[str, list[CertificateSeen]] = {}
     for certificate in (certificate for host in hosts for certificate in host.certificates):
         if certificate.key_id in archived:
@@ -208,9 +208,9 @@ def _find_weak(hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], weak: wea
     """One per place of the private key; without a private key, one per certificate and SSH entry."""
     located = set()
     for key in all_keys:
-        if key.key_id in weak.by_key_id:
+        if key.key_id is not None and key.key_id in weak.by_key_id:
             located.add(key.key_id)
-            kind, detail = weak.by_key_id[key.key_id]  # type: ignore[index]
+            kind, detail = weak.by_key_id[key.key_id]
             yield Finding(kind, key.host, key.place, key.key_id or "", detail)
     for host in hosts:
         public = [(certificate.key_id, certificate.source) for certificate in host.certificates] + list(host.authorized)

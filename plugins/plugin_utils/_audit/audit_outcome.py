@@ -9,11 +9,12 @@ from __future__ import annotations
 import datetime
 import functools
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
@@ -24,12 +25,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.accepted_f
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import Judgement, Wanted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    CertificateSeen,
     Finding,
     HostSeen,
     KeySeen,
     VaultSeen,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule
 
 FORMAT = "keyops-audit/1"
 _OWNER_ONLY = 0o700
@@ -37,7 +39,7 @@ _REPAIRED = (finding_kinds.READABLE_BY_OTHERS, finding_kinds.WRONG_OWNER)
 
 
 # The outcome's rows are dictionaries: ``vars`` of these. Those of one class share their names, so they take half of the
-# memory of others.
+# memory of others. Each class has the same fields as the TypedDict of that name in _protocol/fleet_audit.py.
 
 
 @dataclass
@@ -52,7 +54,7 @@ class _FindingRow:
     detail: str
     remedy: str
     fingerprint: str
-    accepted: dict | None
+    accepted: protocol.AppliedAcceptance | None
 
 
 @dataclass
@@ -75,7 +77,7 @@ class _KeyRow:
     since_from: str | None
     age_days: int | None
     period_days: int | None
-    certificates: list[dict]
+    certificates: list[protocol.CertificateRow]
     findings: int
     worst: str | None
 
@@ -94,7 +96,7 @@ def build_outcome(
     wanted: Wanted,
     judgement: Judgement,
     acceptances: Sequence[Acceptance],
-) -> dict:
+) -> protocol.Outcome:
     """The outcome; findings the worst first."""
     all_keys = [key for host in hosts for key in host.keys]
     distinct = len({key.key_id for key in all_keys if _is_proven(key.host, key.place, key.key_id, judgement)})
@@ -117,13 +119,13 @@ def build_outcome(
     }
 
 
-def is_reached(outcome: dict, fail_at: str) -> bool:
+def is_reached(outcome: protocol.Outcome, fail_at: str) -> bool:
     """Whether there is a finding of this severity or a worse one that is not accepted."""
     limit = finding_kinds.SEVERITIES.index(fail_at)
     return any(outcome["summary"]["findings"][severity] for severity in finding_kinds.SEVERITIES[limit:])
 
 
-def _describe_finding(finding: Finding, decision: Accepted | None) -> dict:
+def _describe_finding(finding: Finding, decision: Accepted | None) -> protocol.FindingRow:
     counts = decision is not None and not decision.is_over
     # What hosts sent is escaped already; records and freezes in the vault hold texts of hosts too.
     place = names.show(finding.place)
@@ -145,13 +147,17 @@ def _describe_finding(finding: Finding, decision: Accepted | None) -> dict:
         if decision and counts
         else None,
     )
-    return vars(row)
+    return cast(protocol.FindingRow, vars(row))
 
 
 def _list_keys(
-    hosts: Sequence[HostSeen], vault: VaultSeen | None, wanted: Wanted, judgement: Judgement, rows: Iterable[dict]
-) -> list[dict]:
-    by_host: dict[str, list[dict]] = {}
+    hosts: Sequence[HostSeen],
+    vault: VaultSeen | None,
+    wanted: Wanted,
+    judgement: Judgement,
+    rows: Iterable[protocol.FindingRow],
+) -> list[protocol.KeyRow]:
+    by_host: dict[str, list[protocol.FindingRow]] = {}
     for row in rows:
         if row["accepted"] is None:
             by_host.setdefault(row["host"], []).append(row)
@@ -166,7 +172,9 @@ def _list_keys(
     return inventory
 
 
-def _describe_key(key: KeySeen, used: Usage, vault: VaultSeen | None, wanted: Wanted, severities: list[str]) -> dict:
+def _describe_key(
+    key: KeySeen, used: Usage, vault: VaultSeen | None, wanted: Wanted, severities: list[str]
+) -> protocol.KeyRow:
     since = key_findings.find_first_sight(key, vault)
     row = _KeyRow(
         host=key.host,
@@ -187,14 +195,16 @@ def _describe_key(key: KeySeen, used: Usage, vault: VaultSeen | None, wanted: Wa
         since_from=since.what if since else None,
         age_days=(wanted.moment.now - since.moment).days if since else None,
         period_days=_count_days(wanted.policy, used.name, since.moment if since else None),
-        certificates=[
-            vars(_CertificateRow(certificate.kind, certificate.subject, certificate.not_after, certificate.source))
-            for certificate in key.certificates
-        ],
+        certificates=[_describe_certificate(certificate) for certificate in key.certificates],
         findings=len(severities),
         worst=severities[0] if severities else None,
     )
-    return vars(row)
+    return cast(protocol.KeyRow, vars(row))
+
+
+def _describe_certificate(certificate: CertificateSeen) -> protocol.CertificateRow:
+    row = _CertificateRow(certificate.kind, certificate.subject, certificate.not_after, certificate.source)
+    return cast(protocol.CertificateRow, vars(row))
 
 
 @functools.lru_cache(maxsize=64)  # files have few modes, which share their texts
@@ -219,11 +229,11 @@ def _is_proven(host: str, place: str, key_id: str | None, judgement: Judgement) 
 def _summarize(
     hosts: Sequence[HostSeen],
     vault: VaultSeen | None,
-    rows: Sequence[dict],
-    inventory: Sequence[dict],
+    rows: Sequence[protocol.FindingRow],
+    inventory: Sequence[protocol.KeyRow],
     judgement: Judgement,
     distinct: int,
-) -> dict:
+) -> protocol.Summary:
     counted = Counter(row["severity"] for row in rows if row["accepted"] is None)
     needed = {
         row["key_id"]: row
@@ -246,7 +256,7 @@ def _summarize(
     }
 
 
-def _describe_host(host: HostSeen) -> dict:
+def _describe_host(host: HostSeen) -> protocol.HostRow:
     return {
         "host": host.name,
         "audited": host.problem is None,
@@ -259,7 +269,7 @@ def _describe_host(host: HostSeen) -> dict:
     }
 
 
-def _describe_vault(vault: VaultSeen | None) -> dict | None:
+def _describe_vault(vault: VaultSeen | None) -> protocol.VaultSummary | None:
     if vault is None:
         return None
     return {
@@ -270,32 +280,44 @@ def _describe_vault(vault: VaultSeen | None) -> dict | None:
     }
 
 
-def _list_repairs(all_keys: Sequence[KeySeen], judgement: Judgement, policy: Policy | None) -> dict[str, list[dict]]:
+def _list_repairs(
+    all_keys: Sequence[KeySeen], judgement: Judgement, policy: Policy | None
+) -> dict[str, list[protocol.Repair]]:
     """What can be mended without harm: modes that only lose bits, owners that somebody has named. One per file."""
     wrong = {(finding.host, finding.place) for finding in judgement.findings if finding.kind in _REPAIRED}
-    repairs: dict[tuple[str, str], dict] = {}
+    repairs: dict[tuple[str, str], protocol.Repair] = {}
     for key, used in zip(all_keys, judgement.usages):
         if (key.host, key.place) in wrong and key.mode is not None and key.path[:1] == "/":
             rules = policy.rule_for(used.name) if policy else {}
             path = key.path
-            change = dict(_repair(key, key.mode, rules))
+            change = _repair(key, key.mode, rules)
             if change:
                 # Without its passphrase, the host cannot compare the key ID of an encrypted key.
                 key_id = None if key.encrypted else key.key_id
                 repairs[key.host, path] = {"key": path, "key_id": key_id, **change}
-    by_host: dict[str, list[dict]] = {}
+    by_host: dict[str, list[protocol.Repair]] = {}
     for (host, dummy), item in repairs.items():
         by_host.setdefault(host, []).append(item)
     return by_host
 
 
-def _repair(key: KeySeen, mode: int, rules: Any) -> Iterator[tuple[str, str]]:
+def _repair(key: KeySeen, mode: int, rules: Mapping[str, Rule]) -> protocol.Permissions:
+    change: protocol.Permissions = {}
     most = rules.get("maximum_mode")
     narrowed = mode & (int(str(most.value), 8) if most else (key_findings.read_declared_mode(key) or 0) | _OWNER_ONLY)
     if narrowed != mode and narrowed & 0o400:
-        yield "mode", f"{narrowed:04o}"
-    for name, have, listed in (("owner", key.owner, rules.get("owners")), ("group", key.group, rules.get("groups"))):
-        only = listed.value[0] if listed and len(listed.value) == 1 else None
-        wanted = key.declared.get(name) or only
-        if wanted and str(wanted) != have:
-            yield name, str(wanted)
+        change["mode"] = f"{narrowed:04o}"
+    owner = _choose_name(key.declared.get("owner"), rules.get("owners"))
+    if owner is not None and owner != key.owner:
+        change["owner"] = owner
+    group = _choose_name(key.declared.get("group"), rules.get("groups"))
+    if group is not None and group != key.group:
+        change["group"] = group
+    return change
+
+
+def _choose_name(declared: object, rule: Rule | None) -> str | None:
+    """Return the owner or group from ``keyops_keys``, else the only one that the rule allows, else None."""
+    only = rule.value[0] if rule and len(rule.value) == 1 else None
+    wanted = declared or only
+    return str(wanted) if wanted else None

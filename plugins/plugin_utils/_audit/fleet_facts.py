@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
@@ -137,7 +138,7 @@ class KeySeen:
     receipt: ReceiptSeen | None = None
     refusal: str | None = None
     error: str | None = None
-    declared: dict = field(default_factory=dict, repr=False)
+    declared: DeclaredKey = field(default_factory=DeclaredKey, repr=False)
     path: str = ""
     allows_everything: bool = False
 

@@ -4,6 +4,7 @@
 
 """Turns the results of ``private_key_info`` into the audit's dataclasses.
 
+The protocol's types check only the names of members here: the values are not trusted.
 A host may lie or be broken. A malformed row is left out; the other rows count, and the host is reported as not audited.
 It never ends the audit of other hosts. Nothing here is proven; evidence that freezes a key is verified in
 ``proof_of_signing.py``.
@@ -24,11 +25,13 @@ import functools
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     CertificateSeen,
@@ -45,7 +48,7 @@ _ELSEWHERE = 100
 #: Algorithms of one host.
 _ALGORITHMS = 32
 #: What ``keyops_keys`` says of nearly every key.
-_UNDECLARED: dict = {}
+_UNDECLARED: DeclaredKey = {}
 
 
 def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[HostSeen, ...]:
@@ -86,7 +89,7 @@ def _add_others(key: KeySeen, by_key: Mapping[str, Sequence[CertificateSeen]]) -
     )
 
 
-def _identify_content(certificate: CertificateSeen) -> tuple:
+def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
     """What copies of a certificate have in common."""
     facts = (
         certificate.kind,
@@ -123,7 +126,7 @@ def explain_failure(result: Any) -> str | None:
     return host_rows.read_message(result.get("msg")) or _NO_FACTS
 
 
-def _read_host(name: str, result: Mapping, declared: Any) -> HostSeen:
+def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> HostSeen:
     reader = host_rows.Reader(result)
     certificates = (
         *reader.each("certificates", lambda row: _read_certificate(name, row, "certificate")),
@@ -137,7 +140,7 @@ def _read_host(name: str, result: Mapping, declared: Any) -> HostSeen:
         for item in host_rows.read_dicts(declared)
         if item.get("key")
     }
-    keys = reader.each("results", lambda row: _read_key(name, row, by_key, items) if row.get("exists") else None)
+    keys = reader.each("results", lambda row: _read_key(name, row, by_key, items) if _exists(row) else None)
     keys = _limit_algorithms(keys, reader)
     receipts = {receipt.key_id: receipt for receipt in reader.each("receipts", lambda row: _read_receipt(name, row))}
     receipts.update({key.receipt.key_id: key.receipt for key in keys if key.receipt and key.key_id not in receipts})
@@ -151,8 +154,17 @@ def _read_host(name: str, result: Mapping, declared: Any) -> HostSeen:
         reader.read(_read_public_keys, result.get("public_keys")) or {},
         bool(reader.read(_is_cut_short, result.get("searched"))),
     )
-    absent = reader.each("results", lambda row: None if row.get("exists") else host_rows.read_text(row.get("key")))
+    absent = reader.each("results", _read_absent_key)
     return replace(host, problem=reader.problem, absent=tuple(absent))
+
+
+def _exists(row: protocol.Row) -> bool:
+    return bool(row.get("exists"))
+
+
+def _read_absent_key(row: protocol.Row) -> str | None:
+    """Return the reference of a key that does not exist, or None if the key exists."""
+    return None if _exists(row) else host_rows.read_text(row.get("key"))
 
 
 def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list[KeySeen]:
@@ -163,11 +175,11 @@ def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list
     return bounded
 
 
-def _is_cut_short(searched: Any) -> bool:
+def _is_cut_short(searched: protocol.SearchStatistics | None) -> bool:
     return searched is not None and searched.get("complete") is False
 
 
-def _read_entry(row: Mapping) -> tuple[str, str] | None:
+def _read_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
     """Key ID and place of an SSH entry; None for an entry without a key."""
     place = f"{host_rows.read_text(row.get('path'))}, line {host_rows.read_text(row.get('line'))}"
     return (host_rows.read_text(row["key_id"]) or "", place) if row.get("key_id") else None
@@ -180,20 +192,25 @@ def _read_public_keys(value: Any) -> dict[str, str]:
     return {host_rows.read_text(key_id) or "": form.format(host_rows.read_pem(text)) for key_id, text in items}
 
 
-def _read_key(host: str, row: Mapping, by_key: Mapping[str, list[CertificateSeen]], declared: Mapping) -> KeySeen:
+def _read_key(
+    host: str, row: protocol.Row, by_key: Mapping[str, list[CertificateSeen]], declared: Mapping[str, DeclaredKey]
+) -> KeySeen:
     path = host_rows.read_text(row.get("key")) or ""
     key_id = row.get("key_id")
     place = f"{path} (key {row['part']})" if isinstance(row.get("part"), int) else path
     key_id = key_id if isinstance(key_id, str) and _KEY_ID.fullmatch(key_id) else None
-    evidence = row["evidence"] if isinstance(row.get("evidence"), Mapping) else {}
+    evidence = row["evidence"] if isinstance(row.get("evidence"), Mapping) else None
+    listed_certificates = evidence.get("certificates") if evidence else None
+    listed_receipt = evidence.get("receipt") if evidence else None
+    listed_ssh_uses = evidence.get("ssh_uses") if evidence else None
     near = [
         _read_certificate(
             host, {**certificate, "key_id": key_id}, host_rows.read_text(certificate.get("kind")) or "certificate"
         )
-        for certificate in host_rows.read_dicts(evidence.get("certificates"))[: host_rows.IN_ROW]
+        for certificate in host_rows.read_dicts(listed_certificates)[: host_rows.IN_ROW]
         if key_id and certificate.get("for_this_key", True)
     ]
-    receipt = _read_receipt(host, {"key_id": key_id, **evidence["receipt"]}) if evidence.get("receipt") else None
+    receipt = _read_receipt(host, {"key_id": key_id, **listed_receipt}) if listed_receipt else None
     return KeySeen(
         host=host,
         place=place,
@@ -208,7 +225,7 @@ def _read_key(host: str, row: Mapping, by_key: Mapping[str, list[CertificateSeen
         group=host_rows.read_text(row.get("group")),
         modified=host_rows.read_text(row.get("modified")),
         certificates=_merge(by_key.get(key_id or "", ()), near),
-        ssh_uses=host_rows.require_texts(evidence.get("ssh_uses")) or (),
+        ssh_uses=host_rows.require_texts(listed_ssh_uses) or (),
         receipt=receipt,
         refusal=_read_message(row.get("refusal")),
         error=_read_message(row.get("error")),
@@ -223,20 +240,23 @@ def _allows_everything(token: object) -> bool:
     return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
 
 
-def _read_declared(item: Mapping) -> dict:
+def _read_declared(item: Mapping[str, Any]) -> DeclaredKey:
     """An item of ``keyops_keys`` as the modules read it."""
     try:
         return typed.read_listed_key(item)
     except OptionError:
         # The roles reject such an item. Here it must not end the audit of all hosts, so it counts as it is written.
-        return dict(item)
+        return cast(DeclaredKey, dict(item))
 
 
-def _name_owner(item: dict, row: Mapping) -> dict:
+def _name_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
     """The item; where it has the number of the file's owner or group, it gets the name."""
-    numbers = (("owner", "uid"), ("group", "gid"))
-    same = [name for name, number in numbers if name in item and str(item[name]) == str(row.get(number))]
-    return {**item, **{name: host_rows.read_text(row.get(name)) for name in same}} if same else item
+    names: dict[str, str | None] = {}
+    if "owner" in item and str(item["owner"]) == str(row.get("uid")):
+        names["owner"] = host_rows.read_text(row.get("owner"))
+    if "group" in item and str(item["group"]) == str(row.get("gid")):
+        names["group"] = host_rows.read_text(row.get("group"))
+    return cast(DeclaredKey, {**item, **names}) if names else item
 
 
 def _merge(searched: Iterable[CertificateSeen], near: Iterable[CertificateSeen]) -> tuple[CertificateSeen, ...]:
@@ -260,7 +280,7 @@ def _merge(searched: Iterable[CertificateSeen], near: Iterable[CertificateSeen])
     )
 
 
-def _read_certificate(host: str, row: Mapping, kind: str) -> CertificateSeen:
+def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> CertificateSeen:
     usage = row.get("key_usage")
     extended = row.get("extended_key_usage")
     paths = host_rows.require_texts(row.get("paths")) or (host_rows.read_text(row.get("source")) or "",)
@@ -295,7 +315,7 @@ def _read_der(text: Any) -> bytes:
         return b""
 
 
-def _read_receipt(host: str, row: Mapping) -> ReceiptSeen | None:
+def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
     key_id = row.get("key_id")
     sealed = row.get("sealed_key")
     if not (

@@ -13,7 +13,7 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
@@ -30,31 +30,32 @@ _ALGORITHM = re.compile(
 _ALGORITHM_WORDS = frozenset([*_algorithms.BY_WORD, *_algorithms.ML_DSA.values()])
 UNKNOWN = "unknown"
 _MODE = re.compile("[0-7]{3,5}")
+_ValueT = TypeVar("_ValueT")
 
 
 class Reader:
     """Reads the rows of one host's result, and counts those that are malformed or too many."""
 
-    def __init__(self, result: Mapping) -> None:
+    def __init__(self, result: Mapping[str, Any]) -> None:
         self._result = result
         self.unread = self.cut = 0
 
-    def each(self, name: str, read: Callable[[Any], Any]) -> list:
+    def each(self, name: str, read: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
         """What ``read`` makes of every well-formed row of this name, without None."""
         return self._read_all(self._result.get(name), read)
 
-    def list_dicts(self, row: Mapping, name: str) -> list[dict]:
+    def list_dicts(self, row: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
         """The dictionaries in a row's list."""
         return self._read_all(row.get(name), dict, IN_ROW)
 
-    def _read_all(self, rows: Any, read: Callable[[Any], Any], most: int | None = None) -> list:
+    def _read_all(self, rows: Any, read: Callable[[Any], _ValueT | None], most: int | None = None) -> list[_ValueT]:
         if not isinstance(rows, (list, tuple)):
             self.unread += rows is not None
             return []
         self.cut += len(rows[most:]) if most else 0
         return [value for value in (self.read(read, row) for row in rows[:most]) if value is not None]
 
-    def read(self, read: Callable[[Any], Any], value: Any) -> Any:
+    def read(self, read: Callable[[Any], _ValueT], value: Any) -> _ValueT | None:
         """What ``read`` makes of a value, or None when the value is malformed."""
         try:
             return read(value)
@@ -74,7 +75,7 @@ class Reader:
         return "; ".join([*problems, "somebody may have tampered with the host"]) if problems else None
 
 
-def read_dicts(value: Any) -> list[Mapping]:
+def read_dicts(value: Any) -> list[Mapping[str, Any]]:
     """The dictionaries of a list; nothing when the value is no list."""
     return [row for row in value if isinstance(row, Mapping)] if isinstance(value, (list, tuple)) else []
 

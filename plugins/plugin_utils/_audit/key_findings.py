@@ -63,7 +63,9 @@ class Known:
     moment: Moment
     signing: frozenset[str] = frozenset()
     of_type: dict[tuple[str | None, str | None, bool], tuple[Violation, ...]] = field(default_factory=dict)
-    of_purposes: dict[tuple, tuple[Violation, ...]] = field(default_factory=dict)
+    of_purposes: dict[tuple[str | None, tuple[str, ...], tuple[str, ...]], tuple[Violation, ...]] = field(
+        default_factory=dict
+    )
 
 
 def judge_key(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
@@ -145,10 +147,12 @@ def _judge_file(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
             yield _make_finding(
                 key, finding_kinds.READABLE_BY_OTHERS, detail, f"{key.mode:04o} {key.owner}:{key.group}"
             )
-    for name, have in (("owner", key.owner), ("group", key.group)):
-        wanted = key.declared.get(name)
-        if wanted is not None and have is not None and str(wanted) != have:
-            detail = f"its {name} is {have}, but keyops_keys specifies {wanted}"
+    for name, have, declared in (
+        ("owner", key.owner, key.declared.get("owner")),
+        ("group", key.group, key.declared.get("group")),
+    ):
+        if declared is not None and have is not None and str(declared) != have:
+            detail = f"its {name} is {have}, but keyops_keys specifies {declared}"
             yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"{name} {have}")
     if key.owner is not None and key.owner.isdigit() and key.declared.get("owner") is None and "owners" not in rules:
         detail = f"its owner is UID {key.owner}, which is not a user on the host"

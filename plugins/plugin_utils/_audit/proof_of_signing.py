@@ -104,7 +104,7 @@ class Anchors:
             same[name] = (key, chain)
 
 
-def _list_authorities(certificates: Iterable[CertificateSeen]) -> list:
+def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Certificate]:
     """Certificates of authorities, each once: the first of every host, then the second of every host, and so on.
 
     So a host that sends very many takes no place from the others.

@@ -18,6 +18,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import ResponseRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import VaultSeen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_log import DETAIL_LIMIT
@@ -33,7 +34,7 @@ _ROOM = 100_000
 class Response:
     """What is to be done: a row for each key, the evidence of new freezes by key ID, and the keys of the alarm."""
 
-    rows: list[dict] = field(default_factory=list)
+    rows: list[ResponseRow] = field(default_factory=list)
     freezes: dict[str, list[str]] = field(default_factory=dict)
     alarms: list[tuple[str, str]] = field(default_factory=list)
 

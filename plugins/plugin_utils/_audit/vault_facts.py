@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
@@ -47,7 +48,7 @@ def read_vault(
     expected_heads: Iterable[Head] = (),
     known_problems: Iterable[str] = (),
     signing_certificates: Iterable[bytes] = (),
-    recovery_groups: Sequence[Mapping] = (),
+    recovery_groups: Sequence[Mapping[str, Any]] = (),
     hosts: frozenset[str] = frozenset(),
 ) -> VaultSeen:
     """Everything that the audit needs from the vault.

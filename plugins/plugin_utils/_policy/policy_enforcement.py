@@ -14,8 +14,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Refusal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_judge, policy_loading
@@ -25,6 +30,7 @@ _NONSIGNING = ("key_transport", "key_agreement")
 
 #: The place of a key, and a rule that it breaks.
 PlacedViolations = list[tuple[str, Violation]]
+_PrivateKeyReply = HostReply[private_key.ProvisionReply | None, private_key.Row]
 
 
 def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
@@ -44,7 +50,9 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
 # --- private_key -------------------------------------------------------------------------------------------------
 
 
-def check_private_key(option: object, items: Sequence[dict], predicted: HostReply | None = None) -> list[str]:
+def check_private_key(
+    option: object, items: Sequence[private_key.KeyItem], predicted: _PrivateKeyReply | None = None
+) -> list[str]:
     """Return warnings for the keys of a private_key task, as wanted and as predicted, or raise PolicyRefused."""
     policy = policy_loading.load_policy(option)
     violations = [(item["key"], violation) for item in items for violation in _judge_wished(policy, item)]
@@ -53,13 +61,13 @@ def check_private_key(option: object, items: Sequence[dict], predicted: HostRepl
     return warnings
 
 
-def needs_prediction(option: object, items: Sequence[dict]) -> bool:
+def needs_prediction(option: object, items: Sequence[private_key.KeyItem]) -> bool:
     """Whether only the host knows what one of these keys will be."""
     policy = policy_loading.load_policy(option)
     return any(_is_up_to_host(policy, item) for item in items)
 
 
-def warn_of_kept_modes(option: object, items: Sequence[dict], reply: HostReply) -> list[str]:
+def warn_of_kept_modes(option: object, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> list[str]:
     """Warnings for existing files whose mode breaks the policy, and which the task leaves as they are.
 
     Only the host knows these modes. Nothing about the files has changed, so they do not stop the other keys.
@@ -77,7 +85,7 @@ def warn_of_kept_modes(option: object, items: Sequence[dict], reply: HostReply) 
     )
 
 
-def _judge_wished(policy: Policy, item: dict) -> list[Violation]:
+def _judge_wished(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
     usage = item["usage"]
     violations = list(_judge_kept_unarchived(policy, item)) if item["destroy_unarchived"] else []
     if item["state"] == "absent":
@@ -93,12 +101,17 @@ def _judge_wished(policy: Policy, item: dict) -> list[Violation]:
     violations += policy_judge.judge_protection(policy, usage, "file")
     # A new file gets 0600 where the task names no mode.
     violations += policy_judge.judge_file(
-        policy, usage, mode=_read_mode(item["mode"] or "0600"), encrypted=encrypted, **_names(item)
+        policy,
+        usage,
+        mode=_read_mode(item["mode"] or "0600"),
+        encrypted=encrypted,
+        owner=_read_name(item["owner"]),
+        group=_read_name(item["group"]),
     )
     return violations
 
 
-def _judge_wished_on_token(policy: Policy, item: dict) -> Iterable[Violation]:
+def _judge_wished_on_token(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
     """What is wrong with the options of a key on a token: its archive, and the request made with it."""
     usage = item["usage"]
     request = item.get("request")
@@ -113,7 +126,7 @@ def _judge_wished_on_token(policy: Policy, item: dict) -> Iterable[Violation]:
         )
 
 
-def _demand_archivable(policy: Policy, items: Iterable[dict]) -> None:
+def _demand_archivable(policy: Policy, items: Iterable[private_key.KeyItem]) -> None:
     """Where the policy requires an archive, let the token make only a key that can be archived."""
     for item in items:
         if _is_on_token(item["key"]) and item["state"] == "present" and item.get("archive") == "possible":
@@ -122,35 +135,42 @@ def _demand_archivable(policy: Policy, items: Iterable[dict]) -> None:
                 item["archive"] = "required"
 
 
-def _judge_kept_unarchived(policy: Policy, item: dict) -> Iterable[Violation]:
+def _judge_kept_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
     for usage in [item["usage"]] if item["usage"] else _NONSIGNING:
         for broken in policy_judge.judge_archive(policy, usage, False):
             text = "destroy_unarchived: true would lose a key without its archive"
             yield replace(broken, text=text, remedy="omit the option, and archive the key first")
 
 
-def _is_up_to_host(policy: Policy, item: dict) -> bool:
+def _is_up_to_host(policy: Policy, item: private_key.KeyItem) -> bool:
     """Whether only the host knows what the key will be: it may keep another key, or use a default of its own."""
     if item["state"] == "absent":
         return False
     rules = policy.rule_for(item["usage"])
     kept = item["regenerate"] in ("never", "partial_idempotence")
-    named = not _is_on_token(item["key"]) and any(
-        rule in rules and item[option] is None for rule, option in (("owners", "owner"), ("groups", "group"))
+    named = not _is_on_token(item["key"]) and (
+        ("owners" in rules and item["owner"] is None) or ("groups" in rules and item["group"] is None)
     )
     return kept or named or item["algorithm"] is None
 
 
-def _judge_predicted(policy: Policy, items: Sequence[dict], reply: HostReply) -> PlacedViolations:
+def _judge_predicted(policy: Policy, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> PlacedViolations:
     """What is wrong with the keys as they will be. A key that waits for the vault's word is skipped."""
-    going = {item["key"] for item in (reply.relay or {}).get("unconfirmed", [])}
+    unconfirmed = reply.relay.get("unconfirmed", []) if reply.relay else []
+    going = {item["key"] for item in unconfirmed}
     violations: PlacedViolations = []
     for item, row in zip(items, reply.results):
         if row["state"] == "present" and row["action"] != "lost" and row["key"] not in going:
             broken = list(policy_judge.judge_algorithm(policy, row["usage"], row["algorithm"]))
             if not _is_on_token(row["key"]):
-                facts = {"owner": row["owner"], "group": row["group"], "encrypted": row["encrypted"]}
-                broken += policy_judge.judge_file(policy, row["usage"], mode=_read_mode(row["mode"]), **facts)
+                broken += policy_judge.judge_file(
+                    policy,
+                    row["usage"],
+                    mode=_read_mode(row["mode"]),
+                    owner=row["owner"],
+                    group=row["group"],
+                    encrypted=row["encrypted"],
+                )
                 if item["mode"] is None:  # see kept_modes
                     broken = [violation for violation in broken if not violation.rule.endswith(".maximum_mode")]
             violations += [(row["key"], violation) for violation in broken]
@@ -160,18 +180,17 @@ def _judge_predicted(policy: Policy, items: Sequence[dict], reply: HostReply) ->
 # --- csr ---------------------------------------------------------------------------------------------------------
 
 
-def check_requests(option: object, items: Sequence[dict], facts: Sequence[dict]) -> list[str]:
+def check_requests(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]) -> list[str]:
     """Return warnings for CSRs, or raise PolicyRefused; ``facts`` are the items themselves, or the host's rows."""
     policy = policy_loading.load_policy(option)
     violations: PlacedViolations = []
     for item, known in zip(items, facts):
         usage = known["usage"]
         purposes = known.get("extended_key_usage")
-        broken = list(policy_judge.judge_algorithm(policy, usage, known.get("algorithm")))
+        algorithm, key_usage = _read_host_facts(known)
+        broken = list(policy_judge.judge_algorithm(policy, usage, algorithm))
         if usage:
-            broken += policy_judge.judge_certificate(
-                policy, usage, key_usage=known.get("key_usage"), extended_key_usage=purposes
-            )
+            broken += policy_judge.judge_certificate(policy, usage, key_usage=key_usage, extended_key_usage=purposes)
             if not item["require_receipt"]:
                 text = "require_receipt: false would have a key certified without its archive"
                 remedy = "omit the option, and archive the key first"
@@ -183,21 +202,27 @@ def check_requests(option: object, items: Sequence[dict], facts: Sequence[dict])
     return refuse_violations(violations)
 
 
+def _read_host_facts(known: csr.KeyItem | csr.Row) -> tuple[str | None, list[str] | None]:
+    """Return the algorithm and the key usage from a host's row. An item has neither, so both are None."""
+    row = cast(csr.Row, known)
+    return row.get("algorithm"), row.get("key_usage")
+
+
 # --- key_archive -------------------------------------------------------------------------------------------------
 
 
 def check_groups(
     option: object,
-    recovery_groups: Sequence[dict],
+    recovery_groups: Sequence[GroupOption],
     named: Iterable[str | None],
-    groups: Iterable,
+    groups: Iterable[RecoveryGroup],
     without_layer: Sequence[str] = (),
 ) -> list[str]:
     """Return warnings for the recovery groups of keys with these usages, or raise PolicyRefused.
 
     Args:
         named: the usages, None where none is known.
-        groups: with ``name``, ``threshold`` and ``agents``.
+        groups: the validated ``recovery_groups``.
         without_layer: why this controller adds no post-quantum layer, where it does not.
     """
     policy = policy_loading.load_policy(option)
@@ -220,11 +245,11 @@ def check_groups(
     )
 
 
-def make_archive_check(option: object) -> Callable[[str | None], dict | None]:
+def make_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
     """Make a function that returns the refusal for keys of a usage that the policy forbids to archive, or None."""
     policy = policy_loading.load_policy(option)
 
-    def refusal(usage: str | None) -> dict | None:
+    def refusal(usage: str | None) -> Refusal | None:
         broken = (
             [violation for violation in policy_judge.judge_archive(policy, usage, True) if violation.enforced]
             if usage
@@ -250,6 +275,6 @@ def _read_mode(text: str | None) -> int | None:
         return None
 
 
-def _names(item: dict) -> dict:
-    """Owner and group, where the task gives names; only the host knows the names of numbers."""
-    return {name: item[name] for name in ("owner", "group") if item[name] is not None and not item[name].isdecimal()}
+def _read_name(value: str | None) -> str | None:
+    """Return the name of an owner or group; None for a numeric ID, which only the host can resolve."""
+    return None if value is None or value.isdecimal() else value

@@ -17,6 +17,7 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
 from types import MappingProxyType
+from typing import Any, cast
 
 import yaml
 
@@ -71,7 +72,7 @@ def load_policy(value: object, option: str = "policy") -> Policy:
     mistakes = policy_schema.find_mistakes(value)
     if mistakes:
         raise PolicyError(_list_mistakes(option, mistakes))
-    return _resolve(value)  # type: ignore[arg-type]  # the schema has seen that it is a dictionary
+    return _resolve(cast("Mapping[str, Any]", value))  # the schema has seen that it is a dictionary
 
 
 def _is_path(text: str) -> bool:
@@ -98,13 +99,13 @@ def load_profile(name: str) -> Policy:
     return _resolve(read_profile(name))
 
 
-def read_profile(name: str) -> dict:
+def read_profile(name: str) -> dict[str, Any]:
     """The document of a built-in profile, as it is written."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     return yaml.load((_FOLDER / f"{name}.yml").read_text("utf-8"), Loader=loader)  # noqa: S506  # both are safe loaders
 
 
-def _resolve(document: Mapping) -> Policy:
+def _resolve(document: Mapping[str, Any]) -> Policy:
     base = load_profile(document["extends"]) if "extends" in document else None
     name = str(document.get("name") or _NAMELESS)
     own = list(_read_own_rules(document, name))
@@ -125,7 +126,7 @@ def _resolve(document: Mapping) -> Policy:
     )
 
 
-def _read_own_rules(document: Mapping, name: str) -> Iterator[tuple[str | None, str, Rule | None]]:
+def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[str | None, str, Rule | None]]:
     """The rules of one document by usage, those of ``all_usages`` first."""
     default = str(document.get("source", name if name == _NAMELESS else f"policy {name}"))
     for rule_name, written in document.get("all_usages", {}).items():

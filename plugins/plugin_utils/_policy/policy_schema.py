@@ -25,9 +25,13 @@ _ANNOTATIONS = {"$schema", "$id", "$defs", "$comment", "title", "description", "
 
 #: Place in the document, and what is wrong there.
 Mistake = tuple[str, str]
+#: A JSON Schema or one of its subschemas.
+Schema = dict[str, Any]
+#: Checks one keyword, given its argument, the value, the value's path and the schema that contains the keyword.
+_KeywordCheck = Callable[[Any, object, str, Schema], Iterator[Mistake]]
 
 
-def read_schema() -> dict:
+def read_schema() -> Schema:
     """The JSON Schema, as a new dictionary."""
     return json.loads(_SCHEMA.read_text("utf-8"))
 
@@ -44,9 +48,9 @@ def find_mistakes(document: object) -> list[Mistake]:
 class _Checker:
     """One walk over a document."""
 
-    def __init__(self, root: dict) -> None:
+    def __init__(self, root: Schema) -> None:
         self._root = root
-        self._keywords: dict[str, Callable[[Any, Any, str, dict], Iterator[Mistake]]] = {
+        self._keywords: dict[str, _KeywordCheck] = {
             "$ref": self._ref,
             "type": self._type,
             "const": self._const,
@@ -66,7 +70,7 @@ class _Checker:
             "else": self._nothing,
         }
 
-    def check(self, schema: dict, value: object, place: str) -> Iterator[Mistake]:
+    def check(self, schema: Schema, value: object, place: str) -> Iterator[Mistake]:
         unknown = set(schema) - set(self._keywords) - _ANNOTATIONS
         if unknown:
             raise NotImplementedError(f"policy.schema.json uses {', '.join(sorted(unknown))}")
@@ -74,58 +78,58 @@ class _Checker:
             if keyword in schema:
                 yield from check(schema[keyword], value, place, schema)
 
-    def _ref(self, target: str, value: object, place: str, dummy: dict) -> Iterator[Mistake]:
+    def _ref(self, target: str, value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
         target_schema = self._root
         for part in target.removeprefix("#/").split("/"):
             target_schema = target_schema[part]
         yield from self.check(target_schema, value, place)
 
-    def _type(self, wanted: str | list, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _type(self, wanted: str | list[str], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         names = [wanted] if isinstance(wanted, str) else wanted
         if _type_of(value) not in names and not (_type_of(value) == "integer" and "number" in names):
             yield place, _explain(schema, f"must be {' or '.join(names)}, not {_type_of(value)}")
 
-    def _const(self, wanted: object, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _const(self, wanted: object, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         if not _is_same(value, wanted):
             yield place, _explain(schema, f"must be {wanted!r}")
 
-    def _enum(self, wanted: list, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _enum(self, wanted: list[object], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         if not any(_is_same(value, choice) for choice in wanted):
             names = [str(choice) for choice in wanted if choice is not None]
             yield place, _explain(schema, f"{_show(value)} is not one of {', '.join(names)}") + suggest(value, names)
 
-    def _pattern(self, pattern: str, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _pattern(self, pattern: str, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         if isinstance(value, str) and not re.search(pattern, value):
             yield place, f"{_show(value)} {_explain(schema, f'does not match {pattern}')}"
 
-    def _at_least(self, measure: Callable, *types: type) -> Callable:
-        def check(least: int, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _at_least(self, measure: Callable[[Any], float], *types: type) -> _KeywordCheck:
+        def check(least: int, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
             if isinstance(value, types) and not isinstance(value, bool) and measure(value) < least:
                 yield place, _explain(schema, f"must be at least {least}" if types[0] is int else "must not be empty")
 
         return check
 
-    def _unique(self, wanted: bool, value: object, place: str, dummy: dict) -> Iterator[Mistake]:
+    def _unique(self, wanted: bool, value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
         if wanted and isinstance(value, list):
             for index, item in enumerate(value):
                 if any(_is_same(item, other) for other in value[:index]):
                     yield f"{place}[{index}]", f"{_show(item)} occurs twice in the list"
 
-    def _items(self, schema: dict, value: object, place: str, dummy: dict) -> Iterator[Mistake]:
+    def _items(self, schema: Schema, value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
         for index, item in enumerate(value if isinstance(value, list) else ()):
             yield from self.check(schema, item, f"{place}[{index}]")
 
-    def _required(self, names: list, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _required(self, names: list[str], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         present = set(value) if isinstance(value, Mapping) else set(names)
         for name in [name for name in names if name not in present]:
             yield place, f"{name} is missing"
 
-    def _properties(self, schemas: dict, value: object, place: str, dummy: dict) -> Iterator[Mistake]:
+    def _properties(self, schemas: dict[str, Schema], value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
         for name, item in value.items() if isinstance(value, Mapping) else ():
             if name in schemas:
                 yield from self.check(schemas[name], item, _extend_path(place, name))
 
-    def _additional(self, dummy: bool, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _additional(self, dummy: bool, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         known = list(schema["properties"])
         for name in value if isinstance(value, Mapping) else ():
             if name not in known:
@@ -134,11 +138,11 @@ class _Checker:
                     "is unknown" + (suggest(name, known) or f"; expected one of {', '.join(known)}"),
                 )
 
-    def _any_of(self, schemas: list, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _any_of(self, schemas: list[Schema], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         if all(next(self.check(form, value, place), None) for form in schemas):
             yield place, _explain(schema, "matches none of the allowed forms")
 
-    def _if(self, condition: dict, value: object, place: str, schema: dict) -> Iterator[Mistake]:
+    def _if(self, condition: Schema, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
         fits = next(self.check(condition, value, place), None) is None
         yield from self.check(schema["then" if fits else "else"], value, place)
 
@@ -146,7 +150,7 @@ class _Checker:
         return iter(())
 
 
-def _explain(schema: dict, otherwise: str) -> str:
+def _explain(schema: Schema, otherwise: str) -> str:
     return schema.get("errorMessage", otherwise)
 
 

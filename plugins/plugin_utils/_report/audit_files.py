@@ -15,15 +15,20 @@ import itertools
 import json
 import os
 import stat
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
+    HistoryEntry,
+    LogHead,
+    Outcome,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
 
@@ -67,7 +72,7 @@ def require_absolute(path: str, option: str) -> str:
     return os.path.normpath(path)
 
 
-def read_outcome(folder: str) -> dict | None:
+def read_outcome(folder: str) -> Outcome | None:
     """The outcome of the last audit, or None.
 
     Raises:
@@ -89,7 +94,7 @@ def read_heads(folder: str) -> KeptHeads:
     return _read(f"{folder}/{HEAD}", _read_heads, remedy) or KeptHeads(None)
 
 
-def read_history(folder: str) -> list[dict]:
+def read_history(folder: str) -> list[HistoryEntry]:
     """Time and summary of past audits, the oldest first.
 
     Raises:
@@ -107,9 +112,11 @@ def read_history(folder: str) -> list[dict]:
     return [audit for audit in audits if audit is not None]
 
 
-def make_outcome_files(folder: str, outcome: Mapping, heads: KeptHeads | None) -> list[NewFile]:
+def make_outcome_files(folder: str, outcome: Outcome, heads: KeptHeads | None) -> list[NewFile]:
     """The files that an audit keeps. Without ``heads`` (no vault), the kept head stays."""
-    short = {name: outcome[name] for name in ("time", "summary", "limit") if name in outcome}
+    short = HistoryEntry(time=outcome["time"], summary=outcome["summary"])
+    if "limit" in outcome:
+        short["limit"] = outcome["limit"]
     name = outcome["time"].replace(":", "")
     files = [
         make_streamed_json_file(f"{folder}/{OUTCOME}", lambda: outcome),
@@ -163,7 +170,7 @@ def _write_json(value: object) -> Iterator[str]:
     yield "}"
 
 
-def _write_rows(items: Iterable) -> Iterator[str]:
+def _write_rows(items: Iterable[object]) -> Iterator[str]:
     if isinstance(items, list) and len(items) == 1:  # SARIF has all in one run
         yield "["
         yield from _write_json(items[0])
@@ -223,7 +230,7 @@ def _differs(file: NewFile) -> bool:
         raise FileError(f"{file.path}: {error.strerror}; find out who changed its mode or owner") from error
 
 
-def _make_row(head: Head) -> dict:
+def _make_row(head: Head) -> LogHead:
     return {"number": head.number, "digest": head.digest}
 
 
@@ -246,17 +253,17 @@ def _parse_json(text: str) -> Any:
     """As ``json.loads``, but equal strings are one object: rows repeat their host, path, title and remedy."""
     share = {"": ""}.setdefault
 
-    def read_object(members: list[tuple[str, Any]]) -> dict:
+    def read_object(members: list[tuple[str, Any]]) -> dict[str, Any]:
         return {name: share(value, value) if isinstance(value, str) else value for name, value in members}
 
     return json.loads(text, object_pairs_hook=read_object)
 
 
-def _read_outcome(value: Any) -> dict:
+def _read_outcome(value: Any) -> Outcome:
     if value["format"] != FORMAT:
         raise FormatError("unsupported format")
     value["summary"]["findings"].items()
-    return dict(value)
+    return cast(Outcome, dict(value))
 
 
 def _read_heads(value: Any) -> KeptHeads:
@@ -270,9 +277,9 @@ def _read_head(value: Any) -> Head:
     return Head(number, check_digest(value["digest"]))
 
 
-def _read_summary(value: Any) -> dict:
+def _read_summary(value: Any) -> HistoryEntry:
     times.parse(value["time"])
     counts = value["summary"]["findings"].values()
     if not all(isinstance(count, int) for count in counts):
         raise FormatError("not numbers")
-    return dict(value)
+    return cast(HistoryEntry, dict(value))

@@ -8,19 +8,21 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 
 _Samples = Iterable[tuple[Mapping[str, str], float]]
 
 
-def render_metrics(audit: Mapping) -> str:
+def render_metrics(audit: Outcome) -> str:
     """The file's text."""
     return "".join(f"{line}\n" for line in _write_lines(audit))
 
 
-def _write_lines(audit: Mapping) -> Iterator[str]:
+def _write_lines(audit: Outcome) -> Iterator[str]:
     summary = audit["summary"]
     by_id = summary["by_id"]
     by_severity = summary["findings"]
@@ -52,15 +54,21 @@ def _write_lines(audit: Mapping) -> Iterator[str]:
     yield from _write_gauge("time_seconds", "Time of the audit.", [({}, times.parse(audit["time"]).timestamp())])
 
 
-def _write_states(audit: Mapping) -> Iterator[str]:
+def _write_states(audit: Outcome) -> Iterator[str]:
     """Outcomes of earlier releases have neither of these."""
-    if "expired_certificates" in audit["summary"]:
-        samples = [({"state": state}, audit["summary"][f"{state}_certificates"]) for state in ("expired", "expiring")]
+    summary = audit["summary"]
+    if "expired_certificates" in summary:
+        samples = [
+            ({"state": "expired"}, summary["expired_certificates"]),
+            ({"state": "expiring"}, summary["expiring_certificates"]),
+        ]
         yield from _write_gauge(
             "certificates", "Certificates of declared keys that have expired or soon will.", samples
         )
-    if audit.get("status"):
-        samples = [({"state": state}, count) for state, count in audit["status"]["counts"].items()]
+    status = audit.get("status")
+    if status:
+        counts = cast("Mapping[str, int]", status["counts"])  # mypy types the values of any TypedDict as object
+        samples = [({"state": state}, count) for state, count in counts.items()]
         yield from _write_gauge("recoverability", "Archived keys; at_risk is a subset of recoverable.", samples)
 
 

@@ -11,8 +11,10 @@ findings are there with a suppression, so that readers keep their history.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from typing import Any
 from urllib.parse import quote
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import FindingRow, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 
 _SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
@@ -20,8 +22,11 @@ _LEVELS = {"info": "note", "low": "note", "medium": "warning", "high": "error", 
 #: As code scanning services rank them, 0 to 10.
 _RANKS = {"info": "0.5", "low": "3.0", "medium": "5.5", "high": "8.0", "critical": "9.5"}
 
+#: A JSON object whose members the SARIF schema defines. It is only written, never read.
+SarifObject = dict[str, Any]
 
-def build_sarif(audit: Mapping, put: Callable[[Iterator[dict]], object] = list) -> dict:
+
+def build_sarif(audit: Outcome, put: Callable[[Iterator[SarifObject]], object] = list) -> SarifObject:
     """The log file.
 
     Args:
@@ -43,7 +48,7 @@ def build_sarif(audit: Mapping, put: Callable[[Iterator[dict]], object] = list) 
     return {"$schema": _SCHEMA, "version": "2.1.0", "runs": [run]}
 
 
-def _make_rule(kind: finding_kinds.Kind) -> dict:
+def _make_rule(kind: finding_kinds.Kind) -> SarifObject:
     return {
         "id": kind.id,
         "name": "".join(part.capitalize() for part in kind.slug.split("-")),
@@ -54,7 +59,7 @@ def _make_rule(kind: finding_kinds.Kind) -> dict:
     }
 
 
-def _make_result(row: Mapping, index: Mapping[str, int]) -> dict:
+def _make_result(row: FindingRow, index: Mapping[str, int]) -> SarifObject:
     result = {
         "ruleId": row["id"],
         "ruleIndex": index[row["id"]],
@@ -71,9 +76,9 @@ def _make_result(row: Mapping, index: Mapping[str, int]) -> dict:
     return result
 
 
-def _make_location(row: Mapping) -> dict:
+def _make_location(row: FindingRow) -> SarifObject:
     name = f"{row['host'] or 'vault'}:{row['place']}"
-    location: dict = {"logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}]}
+    location: SarifObject = {"logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}]}
     if row["host"] and row["place"][:1] == "/":
         path = quote(row["place"].encode("utf-8", "surrogatepass"))
         location["physicalLocation"] = {"artifactLocation": {"uri": f"file://{quote(row['host'], safe='')}{path}"}}

@@ -11,9 +11,14 @@ from __future__ import annotations
 
 import bisect
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
+    HistoryEntry,
+    KeyRow,
+    Outcome,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
 
 WIDTH = 640
@@ -80,13 +85,13 @@ class Chart:
     lines: tuple[float, ...] = ()
 
 
-def draw_charts(audit: Mapping, history: Sequence[Mapping]) -> list[Chart]:
+def draw_charts(audit: Outcome, history: Sequence[HistoryEntry]) -> list[Chart]:
     """The page's charts; those that have nothing to show are left out."""
     drawn = [_draw_usages(audit["keys"]), _archive(audit), _draw_ages(audit["keys"]), _draw_over_time(history)]
     return [chart for chart in drawn if chart is not None]
 
 
-def explain_missing_charts(charts: Sequence[Chart], audit: Mapping) -> list[str]:
+def explain_missing_charts(charts: Sequence[Chart], audit: Outcome) -> list[str]:
     """Why a chart is not among those that were drawn, one sentence each."""
     archive = "No vault was given" if audit["summary"]["archived"] is None else "No encryption key was found"
     ages = "No key has both a known age and a cryptoperiod" if audit["policy"] else "No policy was given"
@@ -99,7 +104,7 @@ def explain_missing_charts(charts: Sequence[Chart], audit: Mapping) -> list[str]
     return [text for name, text in reasons.items() if name not in {chart.name for chart in charts}]
 
 
-def _draw_usages(keys: Sequence[Mapping]) -> Chart | None:
+def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
     counted = Counter((row["usage"] or "unknown", row["algorithm"] or "unreadable") for row in keys)
     if not counted:
         return None
@@ -137,11 +142,11 @@ def _draw_usages(keys: Sequence[Mapping]) -> Chart | None:
     )
 
 
-def _count_total(counted: Counter, usage: str) -> int:
+def _count_total(counted: Counter[tuple[str, str]], usage: str) -> int:
     return sum(count for (name, dummy), count in counted.items() if name == usage)
 
 
-def _archive(audit: Mapping) -> Chart | None:
+def _archive(audit: Outcome) -> Chart | None:
     needed = audit["summary"]["encryption_keys"]
     archived = audit["summary"]["archived"]
     if archived is None or not needed:
@@ -170,7 +175,7 @@ def _archive(audit: Mapping) -> Chart | None:
     )
 
 
-def _draw_ages(keys: Sequence[Mapping]) -> Chart | None:
+def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
     counted = Counter(
         _SHARES[bisect.bisect(_PARTS, row["age_days"] / row["period_days"])]
         for row in keys
@@ -188,7 +193,7 @@ def _draw_ages(keys: Sequence[Mapping]) -> Chart | None:
     )
 
 
-def _draw_over_time(history: Sequence[Mapping]) -> Chart | None:
+def _draw_over_time(history: Sequence[HistoryEntry]) -> Chart | None:
     past = list(history)[-_AUDITS:]
     if len(past) < 2:
         return None

@@ -14,12 +14,19 @@ from __future__ import annotations
 import base64
 import hashlib
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
+    FindingRow,
+    HistoryEntry,
+    HostRow,
+    KeyRow,
+    Outcome,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import (
     WIDTH,
@@ -41,7 +48,17 @@ _MOST_ROWS = 5_000
 _MOST_HOSTS, _MOST_HOST_ROWS = 300, 50
 
 
-def render_page(audit: Mapping, history: Sequence[Mapping], title: str) -> str:
+class _HostSection(HostRow):
+    """The values that the template shows in one host's section."""
+
+    number: int
+    rows: list[KeyRow]
+    findings: list[FindingRow]
+    #: The number of findings that are not accepted, by severity.
+    counts: Counter[str]
+
+
+def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> str:
     """The page's HTML.
 
     Args:
@@ -51,10 +68,11 @@ def render_page(audit: Mapping, history: Sequence[Mapping], title: str) -> str:
     script = (_FOLDER / "report_page.js").read_text("utf-8")
     digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
     charts = draw_charts(audit, history)
+    status = audit.get("status")
     return _load_template().render(
         audit=audit,
         title=title,
-        status=screen.list_sections(audit["status"]) if audit.get("status") else [],
+        status=screen.list_sections(status) if status else [],
         charts=charts,
         chart_width=WIDTH,
         missing=explain_missing_charts(charts, audit),
@@ -70,15 +88,15 @@ def render_page(audit: Mapping, history: Sequence[Mapping], title: str) -> str:
     )
 
 
-def _list_hosts(audit: Mapping) -> list[dict]:
+def _list_hosts(audit: Outcome) -> list[_HostSection]:
     """What each host's section shows."""
-    keys: dict[str, list] = {}
-    findings: dict[str, list] = {}
+    keys: dict[str, list[KeyRow]] = {}
+    findings: dict[str, list[FindingRow]] = {}
     for row in audit["keys"]:
         keys.setdefault(row["host"], []).append(row)
-    for row in audit["findings"]:
-        findings.setdefault(row["host"], []).append(row)
-    sections = []
+    for finding in audit["findings"]:
+        findings.setdefault(finding["host"], []).append(finding)
+    sections: list[_HostSection] = []
     for number, host in enumerate(audit["hosts"][:_MOST_HOSTS]):
         own = findings.get(host["host"], [])
         counts = Counter(row["severity"] for row in own if not row["accepted"])

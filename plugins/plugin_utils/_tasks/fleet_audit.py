@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -21,6 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -58,7 +62,7 @@ _SHOWN = 100
 
 
 @pause_collector()
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of fleet_audit.
 
     Raises:
@@ -68,12 +72,14 @@ def run(task: ControllerTask) -> dict:
     lost = read_known_lost(task.params["known_lost_heads"])
     folder = task.params["outcome_dir"]
     if folder is None:
-        return _mark_limited(task, make_result(task))
+        return dict(_mark_limited(task, make_result(task)))
     folder = audit_files.require_absolute(folder, "outcome_dir")
     kept = audit_files.read_heads(folder) if task.vault else audit_files.KeptHeads(None)
     expected = [head for head in kept.expected if head.digest not in lost]
-    heads = [*task.params["expected_heads"], *({"number": head.number, "digest": head.digest} for head in expected)]
-    result = _mark_limited(task, make_result(replace(task, params={**task.params, "expected_heads": heads})))
+    kept_heads = [protocol.LogHead(number=head.number, digest=head.digest) for head in expected]
+    params = task.params.copy()
+    params["expected_heads"] = [*params["expected_heads"], *kept_heads]
+    result = _mark_limited(task, make_result(replace(task, params=params)))
     if not task.check_mode:
         _keep(task, folder, result["audit"], expected)
     return {**result, "changed": True, "audit": _choose_shown(result["audit"])}
@@ -93,7 +99,7 @@ def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
         ) from error
 
 
-def _keep(task: ControllerTask, folder: str, outcome: dict, expected: list[Head]) -> None:
+def _keep(task: ControllerTask[protocol.Options], folder: str, outcome: protocol.Outcome, expected: list[Head]) -> None:
     heads = None
     if outcome["vault"] is not None:
         last = Head(**outcome["vault"]["head"])
@@ -103,7 +109,7 @@ def _keep(task: ControllerTask, folder: str, outcome: dict, expected: list[Head]
     audit_files.write_files(audit_files.make_outcome_files(folder, outcome, heads))
 
 
-def _mark_limited(task: ControllerTask, result: dict) -> dict:
+def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Result) -> protocol.Result:
     """An audit of a part of the fleet says so, also in the history."""
     limit = task.params["limit"]
     if not limit:
@@ -115,12 +121,12 @@ def _mark_limited(task: ControllerTask, result: dict) -> dict:
     }
 
 
-def _choose_shown(outcome: dict) -> dict:
+def _choose_shown(outcome: protocol.Outcome) -> protocol.Outcome:
     counting = (row for row in outcome["findings"] if row["accepted"] is None)
     return {**outcome, "keys": [], "findings": [row for row, dummy in zip(counting, range(_SHOWN))]}
 
 
-def make_result(task: ControllerTask) -> dict:
+def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
     """The result of fleet_audit.
 
     Raises:
@@ -159,8 +165,8 @@ def make_result(task: ControllerTask) -> dict:
 
 
 def respond(
-    task: ControllerTask, signing: Mapping[str, Sequence[Evidence]], seen: VaultSeen
-) -> tuple[list[dict], Head | None]:
+    task: ControllerTask[protocol.Options], signing: Mapping[str, Sequence[Evidence]], seen: VaultSeen
+) -> tuple[list[protocol.ResponseRow], Head | None]:
     """Freeze and alarm; per key what was done, or would be done in check mode, and the log's head after an alarm."""
     proven = [key_id for key_id in signing if any(piece.proof for piece in signing[key_id])]
     response = signing_response.plan(signing, freezes.read_evidence(task.vault, proven), seen)
@@ -174,8 +180,8 @@ def respond(
 
 
 def _read_status(
-    task: ControllerTask, seen: VaultSeen | None, hosts: frozenset[str], has_responded: bool
-) -> tuple[dict | None, list[str]]:
+    task: ControllerTask[protocol.Options], seen: VaultSeen | None, hosts: frozenset[str], has_responded: bool
+) -> tuple[Status | None, list[str]]:
     """The summary of the playbook ``status``, or a note on why there is none."""
     groups = task.params["recovery_groups"]
     if seen is None or not seen.survey.keys:
@@ -189,7 +195,7 @@ def _read_status(
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]
 
 
-def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:
+def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -> VaultSeen:
     params = task.params
     try:
         heads = [Head(item["number"], check_digest(item["digest"])) for item in params["expected_heads"]]
@@ -212,7 +218,9 @@ def _look(task: ControllerTask, hosts: tuple[HostSeen, ...]) -> VaultSeen:
     return replace(seen, belongs=_find_belonging(task, hosts, seen))
 
 
-def _find_belonging(task: ControllerTask, hosts: tuple[HostSeen, ...], seen: VaultSeen) -> dict[str, places.Expected]:
+def _find_belonging(
+    task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...], seen: VaultSeen
+) -> dict[str, places.Expected]:
     """By host, which key belongs where. Its receipts show which keys it archived under a former name."""
     names = {host.name for host in hosts}
     former = {series[-1].host for series in seen.records.values()} - names - set(task.hosts)
@@ -227,7 +235,7 @@ def _find_belonging(task: ControllerTask, hosts: tuple[HostSeen, ...], seen: Vau
     }
 
 
-def _find_rollback(task: ControllerTask, explained: Set[str]) -> list[Finding]:
+def _find_rollback(task: ControllerTask[protocol.Options], explained: Set[str]) -> list[Finding]:
     """A rollback that neither a receipt nor an earlier audit shows."""
     try:
         lost = {head.digest for head in known_heads.find_lost(task.vault)}
@@ -237,7 +245,7 @@ def _find_rollback(task: ControllerTask, explained: Set[str]) -> list[Finding]:
     return [Finding(LOG_WENT_BACK, place="events/", detail=message, subject=min(lost))] if message else []
 
 
-def _read_mapping(value: object, option: str) -> Mapping:
+def _read_mapping(value: object, option: str) -> Mapping[str, Any]:
     if not isinstance(value, Mapping):
         raise OptionError(f"{option}: must be a dictionary keyed by inventory hostname")
     return value

@@ -9,6 +9,8 @@ from __future__ import annotations
 import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_report as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
@@ -20,7 +22,7 @@ _METRICS_MODE = 0o644
 
 
 @pause_collector()
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of fleet_report.
 
     Raises:

@@ -14,11 +14,14 @@ import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_adoption as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import adoption_text, audit_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
@@ -47,7 +50,7 @@ class _Target:
         return self.file is not None and self.checksum != _compute_checksum(self.file.content.partition(b"\n")[2])
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of key_adoption.
 
     Raises:
@@ -83,7 +86,9 @@ def run(task: ControllerTask) -> dict:
     return {**result, "diff": {**headers, "before": before, "after": content.decode("utf-8")}}
 
 
-def _hold_banned(task: ControllerTask, proposals: list[adoption_text.Proposal]) -> list[adoption_text.Proposal]:
+def _hold_banned(
+    task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
+) -> list[adoption_text.Proposal]:
     host_states.require_in_service(task.vault, task.host)
     rows = [row for row in task.params["found"].get("results") or () if isinstance(row, Mapping) and row.get("key_id")]
     banned = bans.find(task.vault, (check_id(str(row["key_id"]), "found") for row in rows))
@@ -95,7 +100,7 @@ def _hold_banned(task: ControllerTask, proposals: list[adoption_text.Proposal]) 
     return [replace(each, obstacles=(obstacle, *each.obstacles)) if each.key in paths else each for each in proposals]
 
 
-def _read_found(found: Mapping) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
+def _read_found(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
     if not isinstance(found.get("proposals"), list) or not isinstance(found.get("searched"), Mapping):
         raise OptionError("found: it has no proposals; pass the result of private_key_info with search.propose")
     not_looked_at = adoption_text.read_sentences(found.get("not_looked_at"))

@@ -14,8 +14,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from itertools import islice
-from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
@@ -26,9 +27,9 @@ _ROWS = 5000
 _RECEIPTS, _PUBLIC_KEYS = 4, 3
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The module's result with no more rows than it may have."""
-    result = dict(task.call(None, None, spool=None).raw)
+    result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
     bounds = dict(_list_bounds(task.params))
     omissions = []
     for name, most in bounds.items():
@@ -44,8 +45,10 @@ def run(task: ControllerTask) -> dict:
     return spool.store(result, bounds) if task.params.get("spool") else result
 
 
-def _list_bounds(params: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
-    most = max((params.get("search") or {}).get("max_results") or _ROWS, 1)
+def _list_bounds(params: protocol.Options) -> Iterator[tuple[str, int]]:
+    search = params.get("search")
+    max_results = search.get("max_results") if search else None
+    most = max(max_results or _ROWS, 1)
     # The keys that the search finds, those on each token, and those that are named.
     yield "results", most * (1 + len(params.get("tokens") or ())) + len(params.get("keys") or ())
     for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at", "proposals"):

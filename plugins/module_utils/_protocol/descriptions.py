@@ -1,0 +1,48 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the public facts of certificates and CSRs, as _discovery/describe.py returns them."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class CommonDescription(TypedDict):
+    """The members that identify a certificate or CSR and its public key."""
+
+    key_id: str
+    algorithm: str | None
+    fingerprint: str
+
+
+class UsageDescription(TypedDict):
+    """The usage extensions; None if the extension is absent."""
+
+    key_usage: list[str] | None
+    extended_key_usage: list[str] | None
+
+
+class RequestDescription(CommonDescription, UsageDescription):
+    """The public facts of a CSR."""
+
+    subject: str | None
+
+
+class CertificateDescription(RequestDescription):
+    """The public facts of a certificate. A name or time that cannot be parsed is None."""
+
+    issuer: str | None
+    serial: str
+    not_before: str | None
+    not_after: str | None
+    ca: bool
+    self_signed: bool
+
+
+class SubjectAndExpiry(TypedDict):
+    """The subject of a certificate or CSR, and the expiry time of a certificate."""
+
+    subject: str | None
+    not_after: str | None

@@ -1,0 +1,253 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step and return values of private_key_info."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import (
+    CertificateDescription,
+    RequestDescription,
+    UsageDescription,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of ``keys``."""
+
+    pin: str | None
+    usage: str | None
+    certificate: str | None
+    certificates: list[str]
+
+
+class TokenItem(TypedDict):
+    """An item of ``tokens``."""
+
+    uri: str
+    pin: str | None
+
+
+class PassphraseItem(TypedDict):
+    """An item of ``search.passphrases``."""
+
+    passphrase: str
+
+
+class SearchOptions(TypedDict):
+    """The option ``search``."""
+
+    paths: list[str]
+    missing_paths: str
+    recursive: bool
+    exclude: list[str]
+    one_file_system: bool
+    max_files: int
+    max_seconds: int
+    max_results: int
+    contents: bool
+    propose: bool
+    passphrases: list[PassphraseItem]
+
+
+class Options(StateDirOptions):
+    """The module's options."""
+
+    keys: list[KeyItem]
+    search: SearchOptions | None
+    tokens: list[TokenItem]
+    authorized_keys: list[str]
+    spool: bool
+
+
+#: An error or a refusal.
+ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})
+
+
+class TokenRow(TypedDict):
+    """The location and attributes of a key on a token."""
+
+    label: str
+    serial: str
+    manufacturer: str
+    model: str
+    object: str | None
+    id: str | None
+    key_type: str | None
+    attributes: dict[str, bool]
+
+
+class EvidenceCertificate(UsageDescription):
+    """A certificate or CSR that is evidence of a key's usage."""
+
+    source: str
+    kind: str
+    named: bool
+    for_this_key: bool
+    subject: str | None
+    not_before: str | None
+    not_after: str | None
+
+
+class EvidenceReceipt(TypedDict):
+    """The host's receipt for an archived key."""
+
+    usage: str
+    sealed_key: str
+    log_number: int
+
+
+class EvidenceRow(TypedDict):
+    """The evidence of a key's usage."""
+
+    certificates: list[EvidenceCertificate]
+    certified_usages: list[str]
+    #: Why the key may have encrypted data, or None.
+    may_have_encrypted: str | None
+    ssh_uses: list[str]
+    receipt: EvidenceReceipt | None
+
+
+class Eligibility(TypedDict):
+    """Whether the evidence on the host allows a key to be archived."""
+
+    archivable: bool
+    refusal: ErrorRow | None
+
+
+class Row(Eligibility):
+    """An item of ``results``: one private key."""
+
+    key: str
+    #: Whether the search found the key, which ``keys`` does not name.
+    found: bool
+    #: The key's position in a file with several keys.
+    part: int | None
+    exists: bool
+    key_id: str | None
+    algorithm: str | None
+    usage: str | None
+    container: str | None
+    encrypted: bool | None
+    public_key: str | None
+    mode: str | None
+    owner: str | None
+    group: str | None
+    uid: int | None
+    gid: int | None
+    modified: str | None
+    hard_links: int | None
+    token: TokenRow | None
+    evidence: EvidenceRow | None
+    error: ErrorRow | None
+
+
+class _StoredFile(TypedDict):
+    paths: list[str]
+    more_paths: int
+    #: Base64 of the DER.
+    content: str | None
+
+
+class CertificateRow(CertificateDescription, _StoredFile):
+    """An item of ``certificates``."""
+
+
+class RequestRow(RequestDescription, _StoredFile):
+    """An item of ``certificate_requests``."""
+
+
+class AuthorizedKeyRow(TypedDict):
+    """An item of the return value ``authorized_keys``."""
+
+    path: str
+    line: int
+    type: str
+    key_id: str | None
+    algorithm: str | None
+    options: list[str]
+    mode: str
+    owner: str
+
+
+class ReceiptRow(EvidenceReceipt):
+    """An item of ``receipts``."""
+
+    key_id: str
+    log_digest: str
+
+
+class SearchStatistics(TypedDict):
+    """The return value ``searched``."""
+
+    files: int
+    folders: int
+    seconds: float
+    complete: bool
+
+
+class CertificatePaths(TypedDict, total=False):
+    """The files of a proposed item that contain its certificate or chain."""
+
+    certificate: str
+    leaf: str
+    chain: str
+    fullchain: str
+
+
+class ProposedRequest(TypedDict, total=False):
+    """The CSR options of a proposed item. Empty values are omitted."""
+
+    path: str
+    subject: str
+    extended_key_usage: list[str]
+    certificate_authority: bool
+    subject_alt_name: list[str]
+
+
+class _ProposedItemOptional(CertificatePaths, total=False):
+    usage: str
+    algorithm: str
+    mode: str
+    owner: str
+    group: str
+    rotation_dir: str
+    issuer: bool
+    request: ProposedRequest
+
+
+class ProposedItem(_ProposedItemOptional):
+    """An item of ``keyops_keys`` that describes an existing key."""
+
+    key: str
+
+
+class ProposalRow(TypedDict):
+    """An item of ``proposals``."""
+
+    item: ProposedItem
+    obstacles: list[str]
+    notes: list[str]
+    protection: str | None
+
+
+class ReturnValues(TypedDict, total=False):
+    """The return values other than ``results``. All except ``not_looked_at`` require the option ``search``."""
+
+    certificates: list[CertificateRow]
+    certificate_requests: list[RequestRow]
+    authorized_keys: list[AuthorizedKeyRow]
+    #: Base64 of the SubjectPublicKeyInfo, by key ID.
+    public_keys: dict[str, str]
+    searched: SearchStatistics
+    receipts: list[ReceiptRow]
+    proposals: list[ProposalRow]
+    not_looked_at: list[str]
+
+
+INSPECT: Step[None, None, Row] = Step(None)
