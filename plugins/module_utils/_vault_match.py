@@ -13,30 +13,29 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from typing import Any, Final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import MATCH_VAULT, MatchReply
 
-STEP = "match_vault"
+STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
-UNMATCHED = "unmatched_heads"
+UNMATCHED: Final = "unmatched_heads"
 #: Heads in one reply: the oldest, which a restored backup may have, and the newest, which a new vault may have.
 MOST_HEADS = 1000
 
 
-def run_guarded(flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResult:
-    """Run a flow, unless the task is wrapped in ``match_vault`` and the receipts do not match.
-
-    Relay in: ``{"archives": {key ID: [sealed key]}, "wrapped": {"step", "relay"}}``. If ``wrapped`` is None, only the
-    heads are returned.
-    """
+def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult:
+    """Run a flow, unless the task is wrapped in ``match_vault`` and the receipts do not match."""
     if task.step != STEP:
         return flow(task)
-    heads = list_unmatched_heads(task.params.get("state_dir"), task.relay["archives"])
-    wrapped = task.relay["wrapped"]
+    request = task.read_relay(MATCH_VAULT)
+    heads = list_unmatched_heads(task.params.get("state_dir"), request["archives"])
+    wrapped = request["wrapped"]
     if heads or wrapped is None:
-        return FlowResult(False, [], relay={UNMATCHED: heads})
+        return FlowResult(False, [], relay=MatchReply(unmatched_heads=heads))
     return flow(replace(task, step=wrapped["step"], relay=wrapped["relay"]))
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge, judge_declared
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
@@ -48,7 +49,7 @@ class Examined:
         lost: there is no key, and the vault says that an archived one belongs there.
     """
 
-    item: dict = field(repr=False)
+    item: KeyItem = field(repr=False)
     evidence: Evidence | None = None
     receipt: Receipt | None = None
     usage: str | None = None
@@ -58,7 +59,7 @@ class Examined:
 
 
 @contextlib.contextmanager
-def open_tokens(task: HostTask) -> Iterator[Any]:
+def open_tokens(task: HostTask[Options]) -> Iterator[Any]:
     """The items that are on tokens (``keys_from_tokens.TokenKeys``), or None when all are in files."""
     items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     if not items:
@@ -73,20 +74,31 @@ def open_tokens(task: HostTask) -> Iterator[Any]:
         yield on_tokens
 
 
-def examine(task: HostTask, files: KeyReader, on_tokens: Any) -> tuple[list[Examined], list[str]]:
-    """Every item judged by all the evidence on this host; an unreadable file is an error, not a refusal."""
-    belongs = set(task.relay.get("belongs", ()))
+def examine(
+    task: HostTask[Options],
+    files: KeyReader,
+    on_tokens: Any,
+    expected: Iterable[str] = (),
+    opened_before: Iterable[str] = (),
+) -> tuple[list[Examined], list[str]]:
+    """Every item judged by all the evidence on this host; an unreadable file is an error, not a refusal.
+
+    Args:
+        expected: The key references at which a missing key is lost.
+        opened_before: The digests of the PKCS#12 files whose certificates an earlier step has evaluated.
+    """
+    belongs = set(expected)
     may_miss = [item["key"] for item in task.params["keys"]] if task.check_mode else belongs
     read = keys_to_archive.read_all(task.params["keys"], may_miss, files, on_tokens)
     existing = [(item, facts) for item, facts in zip(task.params["keys"], read) if facts]
     keys_to_archive.check_repeated(existing)
     subjects = [_make_subject(item, facts) for item, facts in existing]
-    for option in ("search", "authorized_keys"):
-        _check_absolute(option, task.params[option])
+    _check_absolute("search", task.params["search"])
+    _check_absolute("authorized_keys", task.params["authorized_keys"])
     places = SshPlaces(extra=tuple(task.params["authorized_keys"]))
     on_token = on_tokens.findings if on_tokens else None
     # Each call has some of the keys, and these files may be the others'.
-    opened = frozenset(files.opened).union(task.relay.get("opened", ()))
+    opened = frozenset(files.opened).union(opened_before)
     inside = Findings((*files.certificates, *(on_token.certificates if on_token else ())), opened=opened)
     gathered = evidences.gather(
         subjects, _receipts.choose_state_dir(task.params["state_dir"]), task.params["search"], places, inside
@@ -121,7 +133,7 @@ def _check_absolute(option: str, paths: list[str]) -> None:
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
 
 
-def _make_subject(item: dict, facts: KeyFacts) -> evidences.Subject:
+def _make_subject(item: KeyItem, facts: KeyFacts) -> evidences.Subject:
     return evidences.Subject(
         facts,
         "" if reference.is_token(item["key"]) else reference.parse_stored(item["key"])[0],
@@ -134,7 +146,7 @@ def _make_subject(item: dict, facts: KeyFacts) -> evidences.Subject:
     )
 
 
-def judge_key(item: dict, evidence: Evidence, receipt: Receipt | None, on_tokens: Any) -> Examined:
+def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, on_tokens: Any) -> Examined:
     """One existing key with its usage or its refusal."""
     try:
         usage = judge(evidence)
@@ -150,7 +162,7 @@ def judge_key(item: dict, evidence: Evidence, receipt: Receipt | None, on_tokens
     return Examined(item, evidence, receipt, usage=usage)
 
 
-def _judge_missing(item: dict, lost: bool) -> Examined:
+def _judge_missing(item: KeyItem, lost: bool) -> Examined:
     """A key that is lost, or does not exist yet (check mode) and is judged by what is declared."""
     if lost:
         return Examined(item, lost=True)

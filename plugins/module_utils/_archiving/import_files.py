@@ -131,7 +131,7 @@ def _digest_state(paths: Iterable[str]) -> str:
     for path in paths:
         try:
             status = os.stat(path)
-            state: tuple = (status.st_ino, status.st_size, status.st_mtime_ns)
+            state: tuple[int | None, ...] = (status.st_ino, status.st_size, status.st_mtime_ns)
         except OSError as error:  # reported when the file is read
             state = (error.errno,)
         digest.update(ascii((path, state)).encode())

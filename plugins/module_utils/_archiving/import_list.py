@@ -15,6 +15,7 @@ import io
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -35,6 +36,13 @@ _MARKS = {
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 #: How Excel is told to keep leading zeros.
 _AS_TEXT = re.compile(r'="(.*)"')
+
+
+class _Dialect(TypedDict):
+    """The options of ``csv.reader`` that the header determines."""
+
+    delimiter: str
+    skipinitialspace: bool
 
 
 @dataclass(frozen=True)
@@ -113,7 +121,7 @@ def _parse(text: str) -> Iterator[Row]:
         ) from None
 
 
-def _find_header(lines: Iterator[str]) -> tuple[int, list[str], dict]:
+def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
     """The header's line number, its names, and the options of ``csv.reader`` that it shows."""
     for number, line in zip(range(1, _HEADER_WITHIN + 1), lines):
         for delimiter in _DELIMITERS:
@@ -122,7 +130,7 @@ def _find_header(lines: Iterator[str]) -> tuple[int, list[str], dict]:
                 continue
             if any(names.count(column) > 1 for column in _COLUMNS):
                 raise OptionError(f"the header in line {number} has file, owner or password twice; rename one")
-            dialect = {"delimiter": delimiter, "skipinitialspace": f"{delimiter} " in line}
+            dialect = _Dialect(delimiter=delimiter, skipinitialspace=f"{delimiter} " in line)
             names = _read_names(next(csv.reader([line], delimiter=delimiter, skipinitialspace=True)))
             if set(_COLUMNS) <= set(names):
                 return number, names, dialect

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import proc
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EvidenceNotReadable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_import import FileGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -39,10 +40,8 @@ class _Surveyed:
     others: tuple[CertificateFacts, ...]
 
 
-def make_groups(archive: Archive) -> tuple[list[dict], list[str]]:
+def make_groups(archive: Archive) -> tuple[list[FileGroup], list[str]]:
     """The groups in the order of the list, and warnings.
-
-    A group is ``{"lines": [number], "evidence": [[source, base64]]}``; the second member is absent if it is empty.
 
     Raises:
         OptionError, EvidenceNotReadable: a file that is not in the list may hide a certificate.
@@ -120,7 +119,7 @@ def _connect(files: dict[int, _Surveyed], lines_of: dict[str, list[int]]) -> Ite
             yield members
 
 
-def _describe(members: list[_Surveyed], elsewhere: dict[str, dict[bytes, CertificateFacts]]) -> dict:
+def _describe(members: list[_Surveyed], elsewhere: dict[str, dict[bytes, CertificateFacts]]) -> FileGroup:
     own = {digest for file in members for digest in file.own}
     evidence = [
         [facts.source, canonical.encode(facts.public_der)]
@@ -128,7 +127,10 @@ def _describe(members: list[_Surveyed], elsewhere: dict[str, dict[bytes, Certifi
         for facts in elsewhere.get(secret_id, {}).values()
         if canonical.hash_bytes(facts.der) not in own
     ]
-    return {"lines": sorted(file.line for file in members), **({"evidence": evidence} if evidence else {})}
+    group = FileGroup(lines=sorted(file.line for file in members))
+    if evidence:
+        group["evidence"] = evidence
+    return group
 
 
 def _list_some(texts: list[str]) -> str:

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import
     examined_keys,
     import_files,
     import_owners,
+    keys_to_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import Examined
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import Archive, ListedFile
@@ -34,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import load_proven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_import import FileGroup, KeyDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     certificate_reading,
     evidence_gathering,
@@ -59,7 +61,7 @@ class ImportedKey:
 
 
 def examine(
-    archive: Archive, groups: Sequence[dict], state_dir: str
+    archive: Archive, groups: Sequence[FileGroup], state_dir: str
 ) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
     """The keys of these groups, the files without any, and warnings."""
     files = [import_files.read_file(archive, line) for group in groups for line in group["lines"]]
@@ -83,7 +85,7 @@ def examine(
     return keys, [file for file in files if not file.keys], warnings
 
 
-def _pool(files: list[ListedFile], groups: Sequence[dict], subjects: list[evidence_gathering.Subject]) -> Findings:
+def _pool(files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[evidence_gathering.Subject]) -> Findings:
     """All certificates for these keys. The plan has searched their directories, so that is not repeated."""
     elsewhere = [
         certificate_reading.read_tolerantly(canonical.decode(text), source)
@@ -101,7 +103,7 @@ def _make_reference(archive: Archive, file: ListedFile, key: PrivateKey) -> str:
 
 def _judge(reference: str, evidence: Evidence, receipt: Receipt | None) -> Examined:
     usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm) if evidence.own else None
-    item = {"key": reference, "usage": None}
+    item = keys_to_archive.make_default_item(reference)
     examined = examined_keys.judge_key(item, replace(evidence, declared_usage=usage), receipt, None)
     if not evidence.own and isinstance(examined.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused)):
         return replace(examined, refusal=type(examined.refusal)(_NO_CERTIFICATE))  # an import declares no usage
@@ -127,15 +129,19 @@ def prove(key: ImportedKey) -> ImportedKey:
     return key
 
 
-def describe_key(key: ImportedKey) -> dict:
+def describe_key(key: ImportedKey) -> KeyDescription:
     """For the report: the subject and expiry of its last certificate, and whether a certificate lets it decrypt."""
     certificates = [facts for facts in key.evidence.own if facts.kind == certificate_parts.CERTIFICATE]
     described = [describe.describe_subject_and_end(facts) for facts in certificates]
-    last = max(described, key=lambda row: row["not_after"] or "", default={"subject": None, "not_after": None})
+    last = max(described, key=lambda row: row["not_after"] or "", default=None)
     encrypts = any(
         not usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
         and (not facts.key_usage or not usages.NONSIGNING_BITS.isdisjoint(facts.key_usage))
         for facts in certificates
     )
     can_decrypt = not _algorithms.can_only_sign(key.key.facts.algorithm)
-    return {**last, "may_decrypt": can_decrypt and (encrypts or not certificates)}
+    return KeyDescription(
+        subject=last["subject"] if last else None,
+        not_after=last["not_after"] if last else None,
+        may_decrypt=can_decrypt and (encrypts or not certificates),
+    )

@@ -22,22 +22,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import SealedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
+
+#: A key's owner, and the groups that can recover it.
+_Owned = tuple[str, tuple[RecoveryGroup, ...]]
 
 
-def run(task: HostTask) -> FlowResult:
-    """Relay in: ``{"challenges": {key ID: challenge}, "opened": [digest]}``; out: ``{"sealed": {key ID: ...}}``."""
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.SealReply, None]:
+    """Seal the keys for which the controller sent a possession challenge."""
     with open_tokens(task) as on_tokens:
-        return FlowResult(False, [], relay={"sealed": _seal_keys(task, on_tokens)})
+        return FlowResult(False, [], relay=protocol.SealReply(sealed=_seal_keys(task, on_tokens)))
 
 
-def _seal_keys(task: HostTask, on_tokens: Any) -> dict[str, dict]:
+def _seal_keys(task: HostTask[protocol.Options], on_tokens: Any) -> dict[str, protocol.RelayedKey]:
     groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
-    challenges = task.relay["challenges"]
+    request = task.read_relay(protocol.SEAL)
+    challenges = request["challenges"]
     files = KeyReader()
-    examined, _warnings = examine(task, files, on_tokens)
+    examined, _warnings = examine(task, files, on_tokens, opened_before=request.get("opened", ()))
     wanted = {
         key.evidence.facts.key_id: key for key in examined if key.evidence and key.evidence.facts.key_id in challenges
     }
@@ -55,7 +60,7 @@ def _seal_keys(task: HostTask, on_tokens: Any) -> dict[str, dict]:
     return sealed
 
 
-def _seal_file(examined: Examined, files: KeyReader, owned: tuple, challenge: dict) -> dict:
+def _seal_file(examined: Examined, files: KeyReader, owned: _Owned, challenge: dict[str, str]) -> protocol.RelayedKey:
     item = examined.item
     evidence = examined.evidence
     key, private_key = files.load_sound(item["key"], item["passphrase"])
@@ -64,14 +69,16 @@ def _seal_file(examined: Examined, files: KeyReader, owned: tuple, challenge: di
     return seal_loaded(key, private_key, str(examined.usage), owned, challenge)
 
 
-def seal_loaded(key: PrivateKey, private_key: object, usage: str, owned: tuple, challenge: dict) -> dict:
+def seal_loaded(
+    key: PrivateKey, private_key: object, usage: str, owned: _Owned, challenge: dict[str, str]
+) -> protocol.RelayedKey:
     """An item of ``sealed``, for an eligible key that was fully checked; ``owned`` is its owner and the groups."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
     return _encode(seal(key, usage, *owned), answer)
 
 
-def _encode(key: SealedKey, answer: str) -> dict:
-    groups = [
+def _encode(key: SealedKey, answer: str) -> protocol.RelayedKey:
+    groups: list[protocol.RelayedGroup] = [
         {
             "kek_id": group.kek_id,
             "shares": [

@@ -14,10 +14,9 @@ No step has K or the private key as a value of this process. The possession chal
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
@@ -40,10 +39,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_halves,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import (
     TokenKey,
     WrappedKey,
@@ -72,13 +72,13 @@ class TokenKeys:
         findings: the certificates on these tokens.
     """
 
-    def __init__(self, items: list[dict], tokens: OpenTokens) -> None:
+    def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
         pool = token_facts.Pool(token_object for token in tokens.all for token_object in token.objects)
         self._keys = {item["key"]: _find(item, tokens.of(item["key"]), pool) for item in items}
         self.findings = _gather_findings(tokens)
         self._wrappers: dict[int, Wrapper] = {}
 
-    def facts(self, item: dict, may_miss: bool) -> KeyFacts | None:
+    def facts(self, item: KeyItem, may_miss: bool) -> KeyFacts | None:
         """The public facts of an item's key; None where there is none and it may miss.
 
         Raises:
@@ -91,14 +91,14 @@ class TokenKeys:
             )
         return key.facts
 
-    def load_for_signing(self, item: Mapping[str, Any]) -> object:
+    def load_for_signing(self, item: KeyItem) -> object:
         """Return the item's key as a private key object; None if it is gone, or the token does not let it sign."""
         key = self._keys[item["key"]]
         if key.token is None or key.private is None or not key.private.attributes.get("sign"):
             return None
         return card.make_usable(key.private, key.token.pin)
 
-    def require_wrappable(self, item: dict) -> None:
+    def require_wrappable(self, item: KeyItem) -> None:
         """Raise NotWrappable for a key that its token keeps inside: tried out by wrapping it, to no one."""
         key = self._keys[item["key"]]
         if key.token is None or key.private is None:
@@ -110,7 +110,9 @@ class TokenKeys:
             )
         self._wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
 
-    def seal(self, item: dict, usage: str, owned: tuple[str, tuple[RecoveryGroup, ...]], challenge: dict) -> tuple:
+    def seal(
+        self, item: KeyItem, usage: str, owned: tuple[str, tuple[RecoveryGroup, ...]], challenge: dict[str, str]
+    ) -> tuple[SealedKey, str]:
         """The sealed key of an eligible item, and the answer to its possession challenge.
 
         Args:
@@ -156,7 +158,7 @@ def _wrap_for_agents(
 
 
 @contextmanager
-def opened(items: list[dict], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
+def opened(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
     """The items of ``keys`` that are on tokens, with their tokens open.
 
     Args:
@@ -174,14 +176,14 @@ def opened(items: list[dict], state_dir: str, check_mode: bool) -> Iterator[Toke
         yield TokenKeys(items, tokens)
 
 
-def _read_item(item: dict) -> Asked:
+def _read_item(item: KeyItem) -> Asked:
     if item["passphrase"] is not None:
         raise OptionError(f"passphrase: {item['key']} is on a token, which takes a PIN: give pin")
     uri = reference.parse(item["key"]).uri
     return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
-def _find(item: dict, token: OpenToken | None, pool: token_facts.Pool) -> _Key:
+def _find(item: KeyItem, token: OpenToken | None, pool: token_facts.Pool) -> _Key:
     pair = token.key(reference.parse(item["key"]).uri) if token else None
     private = pair.private if pair else None
     return _Key(token, private, pool.facts(token_facts.facts_of(private)) if private else None)

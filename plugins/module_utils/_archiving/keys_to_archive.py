@@ -18,12 +18,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 
 #: Files that one message names.
 _MOST_REPORTED = 20
 
 
-def read_all(items: list[dict], may_miss: Iterable[str], files: KeyReader, on_tokens: Any) -> list[KeyFacts | None]:
+def make_default_item(key: str) -> KeyItem:
+    """Return an item of ``keys`` that sets only the key reference."""
+    return KeyItem(
+        key=key,
+        passphrase=None,
+        pin=None,
+        usage=None,
+        certificates=[],
+        certificate=None,
+        accept_declared_usage=False,
+        place=None,
+        rotation_dir=None,
+    )
+
+
+def read_all(items: list[KeyItem], may_miss: Iterable[str], files: KeyReader, on_tokens: Any) -> list[KeyFacts | None]:
     """The public facts of each item's key; None where there is none and that is no error.
 
     Args:
@@ -51,7 +67,7 @@ def read_all(items: list[dict], may_miss: Iterable[str], files: KeyReader, on_to
     return facts
 
 
-def _read(item: dict, may_miss: bool, files: KeyReader, on_tokens: Any) -> KeyFacts | None:
+def _read(item: KeyItem, may_miss: bool, files: KeyReader, on_tokens: Any) -> KeyFacts | None:
     """The public facts of an item's key; None where there is none and that is no error."""
     if reference.is_token(item["key"]):
         facts: KeyFacts | None = on_tokens.facts(item, may_miss)
@@ -66,16 +82,20 @@ def _read(item: dict, may_miss: bool, files: KeyReader, on_tokens: Any) -> KeyFa
     raise KeyNotFound(f"{item['key']}: there is no key; generate it with private_key first")
 
 
-def check_repeated(existing: list[tuple[dict, KeyFacts]]) -> None:
+def check_repeated(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
     """Raise OptionError where two items are the same key, and cannot mean the same.
 
     PKCS#12 files may repeat a key: a renewed certificate comes in another one.
     """
-    first: dict[str, tuple[dict, KeyFacts]] = {}
+    first: dict[str, tuple[KeyItem, KeyFacts]] = {}
     for item, facts in existing:
         other, others = first.setdefault(facts.key_id, (item, facts))
         is_copy = facts.container == others.container == "pkcs12"
-        says_same = all(item[option] == other[option] for option in ("usage", "accept_declared_usage", "place"))
+        says_same = (
+            item["usage"] == other["usage"]
+            and item["accept_declared_usage"] == other["accept_declared_usage"]
+            and item["place"] == other["place"]
+        )
         if other is not item and not (is_copy and says_same):
             remedy = "give both the same usage" if is_copy else "name it once"
             raise OptionError(f"keys: {other['key']} and {item['key']} are the same key; {remedy}")

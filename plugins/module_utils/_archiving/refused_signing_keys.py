@@ -15,23 +15,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 
-def run(task: HostTask) -> FlowResult:
-    """Prove possession of the items of ``keys``.
-
-    Relay in: ``{"key_ids": [key ID]}``, in the order of ``keys``; out: ``{"proofs": {key ID: base64}}``.
-    """
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, None]:
+    """Prove possession of the items of ``keys``."""
+    request = task.read_relay(protocol.PROVE)
     files = KeyReader()
     proofs: dict[str, str] = {}
     with open_tokens(task) as on_tokens:
-        for item, key_id in zip(task.params["keys"], task.relay["key_ids"]):
+        for item, key_id in zip(task.params["keys"], request["key_ids"]):
             if reference.is_token(item["key"]):
                 add_proof(proofs, key_id, partial(on_tokens.load_for_signing, item))
             else:
                 add_proof(proofs, key_id, partial(_load_file, files, item["key"], item["passphrase"]))
-    return FlowResult(False, [], relay={"proofs": proofs})
+    return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
 
 
 def add_proof(proofs: dict[str, str], key_id: str, load: Callable[[], object]) -> None:

@@ -11,9 +11,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from dataclasses import replace
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
@@ -25,12 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, rotation_notes
 
 _PREDECESSOR = re.compile(r"(.+)\.[0-9a-f]{16}")
 
 
-def make_item(item: Mapping[str, Any], key: str, certificate: str | None) -> dict[str, Any]:
+def make_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
     """Return the item of ``keys`` for a predecessor. Its usage is its own, which a rotation may have changed."""
     return {
         **item,
@@ -43,7 +43,9 @@ def make_item(item: Mapping[str, Any], key: str, certificate: str | None) -> dic
     }
 
 
-def examine_predecessors(task: HostTask, listed: Collection[str]) -> tuple[list[tuple[int, Examined]], list[str]]:
+def examine_predecessors(
+    task: HostTask[Options], listed: Collection[str]
+) -> tuple[list[tuple[int, Examined]], list[str]]:
     """Return each predecessor with the index of its item in ``keys``, and warnings.
 
     Args:
@@ -54,11 +56,12 @@ def examine_predecessors(task: HostTask, listed: Collection[str]) -> tuple[list[
     if not found:
         return [], finder.warnings
     items = [item for _index, item in found]
+    part = replace(task, params={**task.params, "keys": items})
     # A predecessor on a token is known only from a note, and may be gone.
-    part = replace(task, params={**task.params, "keys": items}, relay={"belongs": [item["key"] for item in items]})
+    expected = [item["key"] for item in items]
     try:
         with open_tokens(part) as on_tokens:
-            examined, _not_examined = examine(part, finder.files, on_tokens)
+            examined, _not_examined = examine(part, finder.files, on_tokens, expected=expected)
     except KeyopsError as error:
         return [], [*finder.warnings, f"{len(items)} old key(s) are not archived to the current groups: {error}"]
     existing = [(index, key) for (index, _item), key in zip(found, examined) if key.evidence]
@@ -75,7 +78,7 @@ class _Finder:
         self._seen = set(listed)
         self._directories: dict[str, dict[str, list[str]]] = {}
 
-    def find(self, item: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    def find(self, item: KeyItem) -> Iterator[KeyItem]:
         """Yield an item of ``keys`` for each predecessor of this one."""
         if reference.is_stored(item["key"]):
             return
@@ -91,7 +94,7 @@ class _Finder:
             certificates = filter(os.path.lexists, rotation_files.list_old_public_files(item, key_id))
             yield make_item(item, key, next(certificates, None))
 
-    def _find_on_token(self, item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    def _find_on_token(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         # Not at the top: keys in files need nothing of tokens.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
@@ -99,7 +102,7 @@ class _Finder:
         for key_id in rotation_notes.read(self._state_dir, item["key"]):
             yield uri.rename(item["key"], rotation_files.old_of(label, key_id)), key_id
 
-    def _find_files(self, item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    def _find_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         for stem in dict.fromkeys([os.path.normpath(item["key"]), rotation_files.aside(item, "key")]):
             for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
                 try:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import envelope, passwords
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES, Profile
@@ -26,6 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_mode
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import (
+    EncryptToOption,
+    ExportItem,
+    KeyItem,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate as sealing_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 
@@ -54,7 +60,7 @@ class Wish:
         sealed_to: DER of the owner's transport certificate, or None.
     """
 
-    item: dict = field(repr=False)
+    item: ExportItem = field(repr=False)
     dest: str
     format: str
     profile: Profile
@@ -64,9 +70,19 @@ class Wish:
     mode: int | None = None
 
     @property
+    def password(self) -> str:
+        """The option ``password``, which is set for a file without ``handover``."""
+        return cast(str, self.item["password"])
+
+    @property
+    def encrypt_to(self) -> EncryptToOption:
+        """The option ``encrypt_to``, which is set if ``sealed_to`` is."""
+        return cast(EncryptToOption, self.item["encrypt_to"])
+
+    @property
     def mail(self) -> envelope.Mail:
         """The header of the mail that it goes into."""
-        recipient = self.item["encrypt_to"]
+        recipient = self.encrypt_to
         name = os.path.splitext(os.path.basename(self.dest))[0] + (".pem" if self.format == "pkcs8" else ".p12")
         return envelope.Mail(recipient["from"] or "", recipient["to"] or "", recipient["subject"], name)
 
@@ -76,7 +92,7 @@ class Wish:
         return self.handover is None and self.sealed_to is None
 
 
-def read_wishes(items: Sequence[dict]) -> list[Wish]:
+def read_wishes(items: Sequence[ExportItem]) -> list[Wish]:
     """Every item's options.
 
     Raises:
@@ -95,11 +111,11 @@ def read_wishes(items: Sequence[dict]) -> list[Wish]:
     return wishes
 
 
-def _files_of(key: dict) -> list[str]:
+def _files_of(key: KeyItem) -> list[str]:
     return [path for path in (key["key"], key["certificate"], *key["chain"]) if path]
 
 
-def _read_wish(item: dict) -> Wish:
+def _read_wish(item: ExportItem) -> Wish:
     if not item["keys"]:
         raise OptionError("keys: name at least one key")
     for key in item["keys"]:
@@ -132,7 +148,7 @@ def _read_wish(item: dict) -> Wish:
     return wish
 
 
-def _read_token_wish(item: dict) -> Wish:
+def _read_token_wish(item: ExportItem) -> Wish:
     for option in ("password", "password_to", "encrypt_to", "owner", "group"):
         if item[option] is not None:
             raise OptionError(f"{option}: it does not apply to a key on a token; leave it out")
@@ -142,7 +158,7 @@ def _read_token_wish(item: dict) -> Wish:
     return Wish(item, item["dest"], "token", PROFILES["modern"], HMAC)
 
 
-def _check_provider(item: dict) -> None:
+def _check_provider(item: ExportItem) -> None:
     provider = item["windows_provider"]
     if provider is None:
         return
@@ -152,7 +168,7 @@ def _check_provider(item: dict) -> None:
         raise OptionError("windows_provider: give the name as certutil -csplist shows it, 1 to 255 characters")
 
 
-def _check_pkcs8(item: dict) -> None:
+def _check_pkcs8(item: ExportItem) -> None:
     if len(item["keys"]) != 1:
         raise OptionError("keys: a PKCS#8 file holds one key; give format: pkcs12 for several")
     if item["profile"] == "windows":
@@ -166,12 +182,12 @@ def _read_path(text: str, option: str) -> str:
         raise OptionError(f"{option}: {str(error).removeprefix('key: ')}") from error
 
 
-def _read_handover(item: dict) -> Handover | None:
+def _read_handover(item: ExportItem) -> Handover | None:
     to = item["password_to"]
     if (item["password"] is None) == (to is None):
         raise OptionError("password: give either password, or password_to to have one generated")
     if to is None:
-        passwords.check(item["password"])
+        passwords.check(item["password"] or "")
         return None
     if (to["dest"] is None) != bool(to["vault"]):
         raise OptionError("password_to: give either dest, for a file on this host, or vault: true")
@@ -180,7 +196,7 @@ def _read_handover(item: dict) -> Handover | None:
     if to["certificate"] is not None:
         recipient = _read_certificate(to["certificate"], "password_to.certificate")
     else:
-        recipient = _read_public_key(to["public_key"])
+        recipient = _read_public_key(to["public_key"] or "")
     return Handover(recipient, _read_path(to["dest"], "password_to.dest") if to["dest"] else None)
 
 
@@ -213,8 +229,8 @@ def require_writable(wish: Wish) -> None:
     Raises:
         FileError, OptionError: it cannot be written; the message names the option.
     """
-    for option in ("encrypt_to", "password_to"):
-        pem = (wish.item[option] or {}).get("certificate")
+    for option, recipient in (("encrypt_to", wish.item["encrypt_to"]), ("password_to", wish.item["password_to"])):
+        pem = recipient.get("certificate") if recipient else None
         if pem:
             sealing_certificates.read_certificate(pem, f"{option}.certificate", times.now())
     for path in (wish.dest, wish.handover.dest if wish.handover else None):

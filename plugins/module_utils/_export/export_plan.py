@@ -24,9 +24,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish, require_writable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
+    ExportedKeyFacts,
+    ExportFacts,
     Source,
     describe_provider,
     facts_of,
+    read_noted_facts,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -53,8 +56,8 @@ class Plan:
     wish: Wish
     sources: Sequence[Source] = field(repr=False)
     action: str
-    facts: dict
-    before: dict | None = None
+    facts: ExportFacts
+    before: ExportFacts | None = None
     existing: ExistingFile | None = field(default=None, repr=False)
     message: ExistingFile | None = field(default=None, repr=False)
     known: tuple[Made, ...] = ()
@@ -121,15 +124,21 @@ def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
     newest = plan.known[-1]
     wanted = {source.key_id for source in plan.sources}
     had = {key["key_id"] for key in newest.keys}
-    compared = ("format", "profile", "mac", "form", "windows_provider")
-    differs = [name for name in compared if newest.facts.get(name) != plan.facts.get(name)]
-    # The owner's certificate may have been renewed since; nothing can be sealed to the new one any more.
-    differs += [
-        name for name in ("password_to", "encrypted_to") if bool(newest.facts.get(name)) != bool(plan.facts[name])
-    ]
+    noted = read_noted_facts(newest)
+    matches = {
+        "format": noted.get("format") == plan.facts["format"],
+        "profile": noted.get("profile") == plan.facts["profile"],
+        "mac": noted.get("mac") == plan.facts["mac"],
+        "form": noted.get("form") == plan.facts["form"],
+        "windows_provider": noted.get("windows_provider") == plan.facts.get("windows_provider"),
+        # The owner's certificate may have been renewed since; nothing can be sealed to the new one any more.
+        "password_to": bool(noted.get("password_to")) == bool(plan.facts["password_to"]),
+        "encrypted_to": bool(noted.get("encrypted_to")) == bool(plan.facts["encrypted_to"]),
+    }
+    differs = [name for name, is_same in matches.items() if not is_same]
     # Of what has left, certificate and name may have left too.
     present = [key for key in plan.facts["keys"] if key["key_id"] not in {source.key_id for source in gone}]
-    if wanted != had or differs or any(key not in newest.facts["keys"] for key in present):
+    if wanted != had or differs or any(key not in noted["keys"] for key in present):
         raise KeyNotFound(
             f"{gone[0].item['key']}: the key was exported to {plan.wish.dest} earlier and is no longer on this host; "
             f"the requested export differs ({', '.join(differs) or 'keys'}), so recover the key, or leave the export "
@@ -137,7 +146,7 @@ def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
         )
     same = plan.existing is not None and canonical.hash_bytes(plan.existing.content) == newest.digest
     warning = f"{plan.wish.dest}: it was removed or changed after its key was exported and deleted from this host"
-    return replace(plan, action="delivered", facts=newest.facts, warnings=() if same else (warning,))
+    return replace(plan, action="delivered", facts=noted, warnings=() if same else (warning,))
 
 
 def _read_message(wish: Wish, known: tuple[Made, ...]) -> ExistingFile | None:
@@ -194,7 +203,7 @@ def _require_no_unknown_key(path: str, existing: ExistingFile, wish: Wish, known
         ) from error
 
 
-def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> dict | None:
+def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> ExportFacts | None:
     """Public facts of the existing file; None when they cannot be known and it is to be replaced by force.
 
     Raises:
@@ -204,7 +213,7 @@ def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> 
         digest = canonical.hash_bytes(existing.content)
         for export in known:
             if export.digest == digest:
-                return export.facts
+                return read_noted_facts(export)
         if wish.item["force"]:
             return None
         raise KeyExists(
@@ -223,37 +232,50 @@ def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> 
         ) from error
 
 
-def _open(wish: Wish, content: bytes) -> dict:
-    password = wish.item["password"]
-    nothing: dict = {"password_to": None, "encrypted_to": None, "form": None}
+def _open(wish: Wish, content: bytes) -> ExportFacts:
     if wish.format == "pkcs8":
-        facts = key_file.facts_of(content, password)
+        facts = key_file.facts_of(content, wish.password)
         if facts.container != "encrypted-pkcs8":
             raise KeyUnreadable("it is not encrypted PKCS#8")
         encrypted = pem.read_private_key_block(content).content if pem.looks_like_pem(content) else content
         scheme = export_profiles.scheme_of(der.read_sequence(encrypted)[0].whole)
-        key = {"key_id": facts.key_id, "certificate": None, "friendly_name": None}
-        profile = export_profiles.profile_of([scheme], None)
-        return {"format": "pkcs8", "profile": profile, "mac": None, "keys": [key], "chain": [], **nothing}
-    opened = pkcs12_open.read(content, password)
+        return {
+            "format": "pkcs8",
+            "profile": export_profiles.profile_of([scheme], None),
+            "mac": None,
+            "keys": [ExportedKeyFacts(key_id=facts.key_id, certificate=None, friendly_name=None)],
+            "chain": [],
+            "password_to": None,
+            "encrypted_to": None,
+            "form": None,
+        }
+    opened = pkcs12_open.read(content, wish.password)
     keys = [
-        {"key_id": key.key_id, "certificate": key.certificate, "friendly_name": key.friendly_name}
+        ExportedKeyFacts(key_id=key.key_id, certificate=key.certificate, friendly_name=key.friendly_name)
         for key in opened.keys
     ]
-    mac = f"{opened.mac.kind}-{opened.mac.hash}"
     profile = opened.profile
     if opened.mac.iterations != export_profiles.PROFILES.get(profile, wish.profile).iterations:
         profile = "other"
-    held = {"keys": keys, "chain": list(opened.chain), **describe_provider(opened.windows_provider)}
-    return {"format": "pkcs12", "profile": profile, "mac": mac, **held, **nothing}
+    return {
+        "format": "pkcs12",
+        "profile": profile,
+        "mac": f"{opened.mac.kind}-{opened.mac.hash}",
+        "keys": keys,
+        "chain": list(opened.chain),
+        **describe_provider(opened.windows_provider),
+        "password_to": None,
+        "encrypted_to": None,
+        "form": None,
+    }
 
 
-def _require_nothing_lost(wish: Wish, sources: Sequence[Source], before: dict | None) -> None:
+def _require_nothing_lost(wish: Wish, sources: Sequence[Source], before: ExportFacts | None) -> None:
     """Raise KeyExists when the file holds a key that would not be in the new one."""
     if before is None or wish.item["force"]:
         return
     wanted = {source.key_id for source in sources}
-    lost = [key["key_id"] for key in before["keys"] if key["key_id"] not in wanted]
+    lost = [str(key["key_id"]) for key in before["keys"] if key["key_id"] not in wanted]
     if lost:
         raise KeyExists(
             f"{wish.dest}: it holds the key {lost[0][:16]}..., which is not among keys and would be lost; name it too, "

@@ -16,7 +16,7 @@ import hashlib
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _exports
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
@@ -41,6 +42,33 @@ except ImportError as error:
     note_missing_library(error)
 
 _NAME_LIMIT = 128
+
+
+class ExportedKeyFacts(TypedDict):
+    """A key in an export; ``certificate`` is a digest."""
+
+    key_id: str | None
+    certificate: str | None
+    friendly_name: str | None
+
+
+class ProviderFact(TypedDict, total=False):
+    """Present if the file names a Windows provider."""
+
+    windows_provider: str
+
+
+class ExportFacts(ProviderFact):
+    """The public facts of an export. Certificates and recipients are given by their digests."""
+
+    format: str
+    profile: str | None
+    mac: str | None
+    keys: list[ExportedKeyFacts]
+    chain: list[str]
+    password_to: str | None
+    encrypted_to: str | None
+    form: str | None
 
 
 @dataclass(frozen=True)
@@ -57,7 +85,7 @@ class Source:
         friendly_name: given, or made of the certificate's subject.
     """
 
-    item: dict = field(repr=False)
+    item: KeyItem = field(repr=False)
     facts: KeyFacts | None
     key_id: str | None
     usage: str | None = None
@@ -108,11 +136,11 @@ def read_sources(
     return sources, [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
 
 
-def _find_place(item: dict) -> tuple[str, str | None]:
+def _find_place(item: KeyItem) -> tuple[str, str | None]:
     return reference.parse_path(item["key"]).path, item["passphrase"]
 
 
-def _make_subject(item: dict, facts_at: dict[tuple[str, str | None], KeyFacts | None]) -> evidences.Subject | None:
+def _make_subject(item: KeyItem, facts_at: dict[tuple[str, str | None], KeyFacts | None]) -> evidences.Subject | None:
     facts = facts_at[_find_place(item)]
     if facts is None:
         return None
@@ -120,7 +148,7 @@ def _make_subject(item: dict, facts_at: dict[tuple[str, str | None], KeyFacts | 
     return evidences.Subject(facts, _find_place(item)[0], item["usage"], named, item["accept_declared_usage"])
 
 
-def _judge(wish: Wish, item: dict, evidence: Evidence, allowed: Sequence[str]) -> Source:
+def _judge(wish: Wish, item: KeyItem, evidence: Evidence, allowed: Sequence[str]) -> Source:
     facts = evidence.facts
     if wish.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
         raise AlgorithmError(
@@ -146,7 +174,7 @@ def _judge(wish: Wish, item: dict, evidence: Evidence, allowed: Sequence[str]) -
     return Source(item, facts, facts.key_id, usage, mine[0] if mine else None, tuple(dict.fromkeys(above)))
 
 
-def _find_signing_usage(wish: Wish, item: dict, evidence: Evidence, allowed: Sequence[str]) -> str | None:
+def _find_signing_usage(wish: Wish, item: KeyItem, evidence: Evidence, allowed: Sequence[str]) -> str | None:
     """The usage of a signing key that may go into a token, or None.
 
     Raises:
@@ -160,7 +188,7 @@ def _find_signing_usage(wish: Wish, item: dict, evidence: Evidence, allowed: Seq
     return str(usage)
 
 
-def _read_chain(item: dict) -> tuple[CertificateFacts, ...]:
+def _read_chain(item: KeyItem) -> tuple[CertificateFacts, ...]:
     return tuple(
         certificate
         for certificate in evidences.read_named(item["chain"])
@@ -168,7 +196,7 @@ def _read_chain(item: dict) -> tuple[CertificateFacts, ...]:
     )
 
 
-def _recall(item: dict, made: tuple[_exports.Made, ...], check: bool) -> Source:
+def _recall(item: KeyItem, made: tuple[_exports.Made, ...], check: bool) -> Source:
     """A key that is not there: exported before, or to be made by the same check run."""
     for export in made[-1:]:
         for key in export.keys:
@@ -208,12 +236,12 @@ def _make_default_name(source: Source) -> str:
     return "".join(letter if letter.isprintable() else "?" for letter in name)[:_NAME_LIMIT]
 
 
-def facts_of(wish: Wish, sources: Sequence[Source]) -> dict[str, Any]:
+def facts_of(wish: Wish, sources: Sequence[Source]) -> ExportFacts:
     """The public facts by which what exists is compared with what is wanted; JSON."""
     chain = {_name_digest(certificate) for source in sources for certificate in source.chain} - {
         _name_digest(source.certificate) for source in sources if source.certificate
     }
-    keys = [
+    keys: list[ExportedKeyFacts] = [
         {
             "key_id": source.key_id,
             "certificate": _name_digest(source.certificate) if source.certificate and wish.format != "pkcs8" else None,
@@ -229,12 +257,17 @@ def facts_of(wish: Wish, sources: Sequence[Source]) -> dict[str, Any]:
         "chain": sorted(chain) if wish.format == "pkcs12" else [],
         "password_to": _name_digest(wish.handover.recipient) if wish.handover else None,
         "encrypted_to": _name_digest(wish.sealed_to) if wish.sealed_to else None,
-        "form": wish.item["encrypt_to"]["form"] if wish.sealed_to else None,
+        "form": wish.encrypt_to["form"] if wish.sealed_to else None,
         **describe_provider(wish.item["windows_provider"]),
     }
 
 
-def describe_provider(provider: str | None) -> dict:
+def read_noted_facts(export: _exports.Made) -> ExportFacts:
+    """Return the facts that this host stored when it wrote the export."""
+    return cast(ExportFacts, export.facts)
+
+
+def describe_provider(provider: str | None) -> ProviderFact:
     """The fact about the Windows provider; absent without one, as in the notes of earlier releases."""
     return {"windows_provider": provider} if provider else {}
 

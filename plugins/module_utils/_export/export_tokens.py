@@ -15,7 +15,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
@@ -24,7 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnsafeTokenRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import Source
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
+    ExportFacts,
+    Source,
+    read_noted_facts,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
     Asked,
@@ -49,6 +53,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrappin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
 
+class _NotedFacts(TypedDict, total=False):
+    """Present if the key has left this host, so that only the notes describe it."""
+
+    facts: ExportFacts
+
+
+class TokenPlan(_NotedFacts):
+    """The attributes of ``export_plan.Plan`` that depend on the token's content."""
+
+    action: str
+
+
 class Cards:
     """The owners' tokens, open."""
 
@@ -58,7 +74,7 @@ class Cards:
         for token in tokens.all:
             token.objects = objects.survey(token.session)
 
-    def plan(self, wish: Wish, source: Source, known: tuple[Made, ...]) -> dict:
+    def plan(self, wish: Wish, source: Source, known: tuple[Made, ...]) -> TokenPlan:
         """What is to be done: ``action`` and ``before`` of export's plan.
 
         Raises:
@@ -79,7 +95,7 @@ class Cards:
                 self._require_safe(wish, token)
             return {"action": "created"}
 
-    def _compare(self, wish: Wish, source: Source, key: objects.TokenObject, known: tuple[Made, ...]) -> dict:
+    def _compare(self, wish: Wish, source: Source, key: objects.TokenObject, known: tuple[Made, ...]) -> TokenPlan:
         label = reference.parse(wish.dest).uri.label
         if label not in (None, key.label):
             raise KeyExists(f"the token already has this key; refer to it as object={key.label}")
@@ -93,10 +109,12 @@ class Cards:
                 f"the token already has this key, but not as its usage {source.usage} requires: {reasons}; remove it "
                 "from the token first. Keep its file, which is then the only copy on this host"
             )
-        facts = {"facts": known[-1].facts} if known and source.facts is None else {}
-        return {"action": "kept" if source.facts else "delivered", **facts}
+        planned = TokenPlan(action="kept" if source.facts else "delivered")
+        if known and source.facts is None:
+            planned["facts"] = read_noted_facts(known[-1])
+        return planned
 
-    def _plan_absent(self, source: Source, known: tuple[Made, ...]) -> dict:
+    def _plan_absent(self, source: Source, known: tuple[Made, ...]) -> TokenPlan:
         if source.key_id is None:  # check mode
             return {"action": "created"}
         raise KeyNotFound(

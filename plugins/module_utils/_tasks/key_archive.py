@@ -15,7 +15,6 @@
 from __future__ import annotations
 
 import os
-from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
@@ -24,54 +23,58 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examin
     examine,
     open_tokens,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, SigningAttributeRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyopsError,
+    OptionError,
+    SigningAttributeRefused,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
-    if task.step == "facts":
+    if task.step == protocol.FACTS.name:
         return _gather_facts(task)
-    if task.step == "seal":
+    if task.step == protocol.SEAL.name:
         # Not at the top: a host whose keys are all archived loads nothing that seals.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
 
         return key_sealing.run(task)
-    if task.step == "prove":
+    if task.step == protocol.PROVE.name:
         # Not at the top: few tasks have a key that signs.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import refused_signing_keys
 
         return refused_signing_keys.run(task)
-    if task.step == "receipt":
-        _receipts.write_receipts(
-            _receipts.choose_state_dir(task.params["state_dir"]),
-            [Receipt(**receipt) for receipt in task.relay["receipts"]],
-        )
-        return FlowResult(True, [])
-    raise OptionError("step: this module is called by its action plugin only")
+    return store_receipts(task)
 
 
-def _gather_facts(task: HostTask) -> FlowResult:
-    """Relay in: ``{"belongs": [key reference]}``, where the vault says that an archived key belongs.
+def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
+    """Run the step ``receipt``, which key_import shares; raise OptionError for any other step."""
+    if task.step != protocol.RECEIPT.name:
+        raise OptionError("step: this module is called by its action plugin only")
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    request = task.read_relay(protocol.RECEIPT)
+    _receipts.write_receipts(state_dir, [Receipt(**receipt) for receipt in request["receipts"]])
+    return FlowResult(True, [])
 
-    Relay out: ``{"certificates": {key ID: [base64]}, "heads": [[number, digest]], "opened": [digest]}``: the log's
-    heads in receipts, and the PKCS#12 files whose certificates were judged here. ``"receipted": {key reference: key
-    ID}`` is what the receipts expect where there is no file. ``"predecessors": [{"index", "certificate", "row"}]`` are
-    the old keys of the items with these indexes.
-    """
+
+def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:
+    request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     no_files = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
     receipted = _receipts.read_expected(state_dir, no_files)
-    task = replace(task, relay={"belongs": [*task.relay.get("belongs", ()), *receipted]})
+    expected = [*request.get("belongs", ()), *receipted]
     files = KeyReader()
     with open_tokens(task) as on_tokens:
-        examined, warnings = examine(task, files, on_tokens)
+        examined, warnings = examine(task, files, on_tokens, expected=expected)
     if not task.check_mode:
         own = [key for key in examined if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12"]
         _receipts.relocate(state_dir, [(key.receipt, key.item["key"]) for key in own])
@@ -80,19 +83,17 @@ def _gather_facts(task: HostTask) -> FlowResult:
         listed = {key.evidence.facts.key_id for key in examined if key.evidence}
         predecessors, problems = rotated_keys.examine_predecessors(task, listed)
         warnings += problems
-    relay = {
-        **describe_evidence([*examined, *(key for _index, key in predecessors)]),
-        "opened": sorted(files.opened),
-        "receipted": receipted,
-        "predecessors": [
-            {"index": index, "certificate": key.item["certificate"], "row": make_row(key)}
-            for index, key in predecessors
-        ],
-    }
+    relay = describe_evidence([*examined, *(key for _index, key in predecessors)])
+    relay["opened"] = sorted(files.opened)
+    relay["receipted"] = receipted
+    relay["predecessors"] = [
+        protocol.Predecessor(index=index, certificate=key.item["certificate"], row=make_row(key))
+        for index, key in predecessors
+    ]
     return FlowResult(False, [make_row(key) for key in examined], relay=relay, warnings=warnings)
 
 
-def describe_evidence(examined: list[Examined]) -> dict:
+def describe_evidence(examined: list[Examined]) -> protocol.FactsReply:
     """The members ``certificates`` and ``heads`` of the relay."""
     kept = {key.evidence.facts.key_id: _list_certificates(key.evidence) for key in examined if key.evidence}
     heads = {(key.receipt.log_number, key.receipt.log_digest) for key in examined if key.receipt}
@@ -109,14 +110,14 @@ def _list_certificates(evidence: Evidence) -> list[str]:
     return [canonical.encode(der) for der in sorted(own)]
 
 
-def make_row(key: Examined) -> dict:
+def make_row(key: Examined) -> protocol.FactsRow:
     """What the controller decides by."""
     facts = key.evidence.facts if key.evidence else None
-    refusal = {"class": type(key.refusal).__name__, "message": str(key.refusal)} if key.refusal else None
+
     return {
         "key": key.item["key"],
         "usage": key.usage or key.item["usage"],
-        "refusal": refusal,
+        "refusal": describe_error(key.refusal),
         "key_id": facts.key_id if facts else None,
         "algorithm": facts.algorithm if facts else None,
         "container": facts.container if facts else None,
@@ -129,7 +130,12 @@ def make_row(key: Examined) -> dict:
     }
 
 
-def _describe_mark(key: Examined) -> dict:
+def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
+    """Return the class and message of an error, or None if there is no error."""
+    return {"class": type(error).__name__, "message": str(error)} if error else None
+
+
+def _describe_mark(key: Examined) -> protocol.UnmarkedRefusal:
     """For a key that is refused because its token allows it everything: the class of its refusal without that."""
     if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
         return {}

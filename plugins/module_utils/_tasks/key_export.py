@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -44,41 +44,36 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._export import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_plan import Plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import Source
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import ExportFacts, Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import ExistingFile, NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     choose_next_protection,
     load_sound,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 
 _MEDIA_TYPES = {"pkcs12": "application/x-pkcs12", "pkcs8": "application/pkcs8-encrypted"}
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"signing": [usages that may go into tokens]}``; for ``close`` ``{"told": [dest]}``. Out:
-    ``{"untold": [{"dest", "format", "key_ids", "digest", "message"}]}``, what the vault does not know yet, of
-    a destination the oldest first.
-    """
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    if task.step == "close":
-        return _close(state_dir, task.relay["told"])
+    if task.step == protocol.CLOSE.name:
+        return _close(state_dir, task.read_relay(protocol.CLOSE)["told"])
     wishes = export_options.read_wishes(task.params["exports"])
     known = [_exports.read(state_dir, wish.dest) for wish in wishes]
-    allowed = (task.relay or {}).get("signing", [])
+    request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
+    allowed = request.get("signing", []) if request else []
     sources, warnings = export_sources.read_sources(wishes, known, state_dir, allowed, task.check_mode)
-    if task.step == "facts":
-        return FlowResult(
-            False,
-            [_find_known_key(wish, source) for wish, many in zip(wishes, sources) for source in many if source.facts],
-        )
+    if task.step == protocol.FACTS.name:
+        return _list_facts(wishes, sources)
     with _open_tokens(task, wishes, state_dir) as on_tokens:
         plans = [export_plan.plan(wish, keys, made, on_tokens) for wish, keys, made in zip(wishes, sources, known)]
         done = [_carry_out(plan, state_dir, on_tokens) if not task.check_mode else (plan, None) for plan in plans]
@@ -86,14 +81,19 @@ def run(task: HostTask) -> FlowResult:
     warnings += [text for plan in plans for text in plan.warnings]
     untold = [] if task.check_mode else _find_unrecorded(wishes, state_dir)
     changed = any(row["changed"] for row in rows)
-    return FlowResult(changed, rows, diff=_diff(plans), relay={"untold": untold}, warnings=warnings)
+    return FlowResult(changed, rows, diff=_diff(plans), relay=protocol.ExportReply(untold=untold), warnings=warnings)
 
 
-def _find_known_key(wish: Wish, source: Source) -> dict:
-    return {"dest": wish.dest, "format": wish.format, "key_id": source.key_id, "usage": source.usage}
+def _list_facts(wishes: Sequence[Wish], sources: Sequence[Sequence[Source]]) -> FlowResult[None, protocol.FactsRow]:
+    rows = [_find_known_key(wish, source) for wish, many in zip(wishes, sources) for source in many if source.facts]
+    return FlowResult(False, rows)
 
 
-def _open_tokens(task: HostTask, wishes: Sequence[Wish], state_dir: str) -> Any:
+def _find_known_key(wish: Wish, source: Source) -> protocol.FactsRow:
+    return {"dest": wish.dest, "format": wish.format, "key_id": str(source.key_id), "usage": source.usage}
+
+
+def _open_tokens(task: HostTask[protocol.Options], wishes: Sequence[Wish], state_dir: str) -> Any:
     mine = [wish for wish in wishes if wish.format == "token"]
     if not mine:
         return contextlib.nullcontext()
@@ -103,21 +103,23 @@ def _open_tokens(task: HostTask, wishes: Sequence[Wish], state_dir: str) -> Any:
     return export_tokens.opened(mine, None if task.check_mode else state_dir)
 
 
-def _close(state_dir: str, recorded: Sequence[str]) -> FlowResult:
+def _close(state_dir: str, recorded: Sequence[str]) -> FlowResult[None, None]:
     for dest in recorded:
         known = tuple(replace(export, pending="", told=True) for export in _exports.read(state_dir, dest))
         _exports.write(state_dir, dest, known)
     return FlowResult(False, [])
 
 
-def _find_unrecorded(wishes: Sequence[Wish], state_dir: str) -> list[dict]:
+def _find_unrecorded(wishes: Sequence[Wish], state_dir: str) -> list[protocol.UnrecordedExport]:
     unrecorded = []
     for wish in wishes:
         for export in _exports.read(state_dir, wish.dest):
             if not export.told:
                 key_ids = sorted(key["key_id"] for key in export.keys)
-                facts = {"dest": wish.dest, "format": wish.format, "key_ids": key_ids}
-                unrecorded.append({**facts, "digest": export.digest, "message": export.pending})
+                entry = protocol.UnrecordedExport(
+                    dest=wish.dest, format=wish.format, key_ids=key_ids, digest=export.digest, message=export.pending
+                )
+                unrecorded.append(entry)
     return unrecorded
 
 
@@ -136,7 +138,7 @@ def _carry_out(plan: Plan, state_dir: str, on_tokens: Any) -> tuple[Plan, Made |
         _exports.write(state_dir, wish.dest, (*plan.known, made))
         on_tokens.write(wish, plan.sources[0], keys[0])
         return plan, made
-    password = passwords.generate() if wish.handover else wish.item["password"]
+    password = passwords.generate() if wish.handover else wish.password
     content = _seal(wish, _protect(plan, keys, password))
     made = _describe(plan, canonical.hash_bytes(content))
     message = b""
@@ -162,7 +164,7 @@ def _load(source: Source) -> PrivateKey:
 
 def _describe(plan: Plan, digest: str) -> Made:
     keys = [{"key": source.item["key"], "key_id": str(source.key_id)} for source in plan.sources]
-    return Made(digest, plan.facts, keys, created=times.write_time(times.now()))
+    return Made(digest, dict(plan.facts), keys, created=times.write_time(times.now()))
 
 
 def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
@@ -185,7 +187,7 @@ def _seal(wish: Wish, content: bytes) -> bytes:
     if wish.sealed_to is None:
         return content
     try:
-        if wish.item["encrypt_to"]["form"] == "cms":
+        if wish.encrypt_to["form"] == "cms":
             return envelope.as_cms(content, wish.sealed_to)
         return envelope.as_mail(content, wish.sealed_to, wish.mail, _MEDIA_TYPES[wish.format])
     except FormatError as error:
@@ -205,9 +207,9 @@ def _write(wish: Wish, path: str, content: bytes, seen: ExistingFile | None) -> 
 # --- telling it --------------------------------------------------------------------------------------------------
 
 
-def _make_row(plan: Plan, made: Made | None) -> dict:
+def _make_row(plan: Plan, made: Made | None) -> protocol.Row:
     wish = plan.wish
-    keys = [
+    keys: list[protocol.ExportedKey] = [
         {
             "key": source.item["key"],
             "key_id": source.key_id,
@@ -236,7 +238,7 @@ def _digest_of(plan: Plan, made: Made | None) -> str | None:
     return hashlib.sha256(plan.existing.content).hexdigest()
 
 
-def _diff(plans: Sequence[Plan]) -> list[dict]:
+def _diff(plans: Sequence[Plan]) -> list[Diff]:
     changing = [plan for plan in plans if plan.action in ("created", "replaced", "adjusted")]
     return [
         {
@@ -256,7 +258,7 @@ def _predict_mode(plan: Plan) -> int:
     return mode
 
 
-def _diff_side(plan: Plan, facts: dict | None, mode: int | None) -> dict:
+def _diff_side(plan: Plan, facts: ExportFacts | None, mode: int | None) -> Mapping[str, object]:
     if facts is None:
         return {"unknown content": canonical.hash_bytes(plan.existing.content)} if plan.existing else {}
     return facts if plan.wish.format == "token" or mode is None else {**facts, "mode": f"{mode:04o}"}

@@ -11,15 +11,16 @@ import os
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info as protocol
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """One row per item of ``keys``."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     return FlowResult(False, [_look(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]])
 
 
-def _look(key: str, destinations: list[str], state_dir: str) -> dict:
+def _look(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
     path = reference.parse_path(key).path
     key_ids = [_find_key_id(path, dest, state_dir) for dest in destinations]
     state = "present" if os.path.lexists(path) else "delivered" if key_ids and all(key_ids) else "missing"

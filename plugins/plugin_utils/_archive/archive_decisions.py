@@ -27,12 +27,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, Refusal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
@@ -58,6 +59,15 @@ SIGNS = frozenset(
 )
 
 
+class ExistingKeyFacts(TypedDict):
+    """The members of a ``FactsRow`` that are not None if the key exists."""
+
+    key_id: str
+    algorithm: str
+    container: str
+    public_key: str
+
+
 @dataclass(frozen=True)
 class Terms:
     """What the task and its policy want of every archive.
@@ -71,7 +81,7 @@ class Terms:
 
     key_owner: str
     groups: tuple[RecoveryGroup, ...]
-    forbidden: Callable[[str | None], dict | None] | None = None
+    forbidden: Callable[[str | None], Refusal | None] | None = None
     host: str = ""
     declined: Mapping[str, str] = field(default_factory=dict)
 
@@ -94,9 +104,9 @@ class Decision:
     """
 
     index: int
-    row: dict = field(repr=False)
+    row: FactsRow = field(repr=False)
     state: str
-    refusal: dict | None = None
+    refusal: Refusal | None = None
     is_alarm: bool = False
     revision: Record | None = field(default=None, repr=False)
     certificates: tuple[bytes, ...] = field(default=(), repr=False)
@@ -107,9 +117,14 @@ class Decision:
     def key_id(self) -> str:
         return str(self.row["key_id"])
 
+    @property
+    def facts(self) -> ExistingKeyFacts:
+        """The row's facts about the key itself. The caller must know that the key exists."""
+        return cast(ExistingKeyFacts, self.row)
+
 
 def decide(
-    rows: Sequence[dict],
+    rows: Sequence[FactsRow],
     certificates: Mapping[str, tuple[bytes, ...]],
     known: KeysInVault,
     terms: Terms,
@@ -122,14 +137,15 @@ def decide(
         certificates: by key ID.
         owners: by key ID, instead of the one owner in ``terms``.
     """
-    return [
-        _decide(index, row, certificates, known, replace(terms, key_owner=owners[row["key_id"]]) if owners else terms)
-        for index, row in enumerate(rows)
-    ]
+    decisions = []
+    for index, row in enumerate(rows):
+        key_terms = replace(terms, key_owner=owners[str(row["key_id"])]) if owners else terms
+        decisions.append(_decide(index, row, certificates, known, key_terms))
+    return decisions
 
 
 def _decide(
-    index: int, row: dict, certificates: Mapping[str, tuple[bytes, ...]], known: KeysInVault, terms: Terms
+    index: int, row: FactsRow, certificates: Mapping[str, tuple[bytes, ...]], known: KeysInVault, terms: Terms
 ) -> Decision:
     key_id = row["key_id"]
     if row["lost"]:
@@ -185,7 +201,9 @@ def list_to_register(decisions: Iterable[Decision], known: KeysInVault) -> list[
     """
     first: dict[str, Decision] = {}
     for decision in decisions:
-        if decision.state != "refused" or not decision.row["signing_usage"] or can_only_sign(decision.row["algorithm"]):
+        if decision.state != "refused" or not decision.row["signing_usage"]:
+            continue
+        if can_only_sign(decision.facts["algorithm"]):
             continue
         if decision.key_id not in known.registered and not known.records(decision.key_id):
             first.setdefault(decision.key_id, decision)
@@ -202,7 +220,7 @@ def list_unsound(decisions: Iterable[Decision], known: KeysInVault) -> list[Reco
     ]
 
 
-def _find_vault_refusal(key_id: str, known: KeysInVault) -> dict | None:
+def _find_vault_refusal(key_id: str, known: KeysInVault) -> Refusal | None:
     if key_id in known.destroyed:
         return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
     try:
@@ -214,8 +232,8 @@ def _find_vault_refusal(key_id: str, known: KeysInVault) -> dict | None:
 
 def _refuse(decision: Decision, known: KeysInVault) -> Decision:
     """The refusal of a key, with what follows if the vault has an archive of it."""
-    refusal: dict = decision.refusal or {}
-    if not decision.row["key_id"] or not known.records(decision.key_id):
+    refusal = decision.refusal
+    if refusal is None or not decision.row["key_id"] or not known.records(decision.key_id):
         return decision
     if decision.row.get("without_mark", refusal["class"]) in SIGNS:
         # Evidence may be forged, so it alarms and freezes nothing.
@@ -231,7 +249,7 @@ def _refuse(decision: Decision, known: KeysInVault) -> Decision:
     return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
 
 
-def _refuse_kept_inside(reason: str, has_archive: bool) -> dict:
+def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
     """The refusal of a key with a receipt that would have to come out of its token again, and does not.
 
     Args:
@@ -260,7 +278,7 @@ def _list_differences(archive: Record, wanted: Decision, terms: Terms) -> tuple[
     return tuple(name for name, fitting in fits.items() if not fitting)
 
 
-def _compare_by(groups: tuple, wrapping: str) -> list[tuple]:
+def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
     """What makes two lists of groups the same, in whatever terms, whether from a record or from the options.
 
     Only for a key from a token (``wrapping``) do the wrapping certificates matter.
@@ -270,6 +288,6 @@ def _compare_by(groups: tuple, wrapping: str) -> list[tuple]:
     )
 
 
-def _identify(agent: Any, wrapping: str) -> tuple:
+def _identify(agent: Any, wrapping: str) -> tuple[str | bytes, ...]:
     more = (agent.wrapping_certificate,) if wrapping else ()
     return (agent.name, agent.encryption_certificate, agent.signing_certificate, *more)

@@ -7,6 +7,8 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
 
 #: Keys that a warning names.
@@ -22,19 +24,23 @@ def describe_skipped(refused: list[Decision]) -> str:
 
 def describe_refused_predecessor(decision: Decision) -> str:
     """Return the warning about an old key that may not be archived."""
-    reason = (decision.refusal or {})["message"]
+    reason = _get_reason(decision)
     return f"{decision.row['key']}: this old key is not archived to today's agents, and may be the only copy: {reason}"
 
 
 def name_class(decision: Decision) -> str:
     """The error class of a refusal."""
-    return str((decision.refusal or {})["class"])
+    return str(decision.refusal["class"]) if decision.refusal else ""
 
 
-def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> dict:
+def _get_reason(decision: Decision) -> str:
+    return decision.refusal["message"] if decision.refusal else ""
+
+
+def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> TaskResult:
     """The failed result when a refusal is to fail the task: nothing was archived, and every refusal is named."""
     classes = sorted({name_class(decision) for decision in refused})
-    reasons = "; ".join(f"{decision.row['key']}: {(decision.refusal or {})['message']}" for decision in refused)
+    reasons = "; ".join(f"{decision.row['key']}: {_get_reason(decision)}" for decision in refused)
     return {
         "failed": True,
         "changed": False,
@@ -44,7 +50,7 @@ def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> d
     }
 
 
-def make_result(decisions: list[Decision], written: dict[str, Record]) -> dict:
+def make_result(decisions: list[Decision], written: dict[str, Record]) -> TaskResult:
     """A row for each key, and a diff for those that changed."""
     results = [
         _make_item(
@@ -66,10 +72,13 @@ def _name_state(decision: Decision) -> str:
     return "archived" if decision.row["usage"] else "unknown"
 
 
-def _make_item(decision: Decision, state: str, revision: Record | None = None, changed: bool = False) -> dict:
+def _make_item(decision: Decision, state: str, revision: Record | None = None, changed: bool = False) -> Row:
     """One item of the module's results."""
     return {
-        **{name: decision.row[name] for name in ("key", "key_id", "usage", "algorithm")},
+        "key": decision.row["key"],
+        "key_id": decision.row["key_id"],
+        "usage": decision.row["usage"],
+        "algorithm": decision.row["algorithm"],
         "state": state,
         "changed": changed,
         "refusal": decision.refusal,
@@ -79,10 +88,10 @@ def _make_item(decision: Decision, state: str, revision: Record | None = None, c
     }
 
 
-def _diff(row: dict, outdated: tuple[str, ...]) -> dict:
+def _diff(row: Row, outdated: tuple[str, ...]) -> Diff:
     """A key's archive before and after; where there was one, with what it has otherwise than it is wanted."""
     title = f"{row['key']} (archive)"
     archived = True if row["state"] == "archived" else row["state"]
-    before: dict = {"archived": True, "outdated": list(outdated)} if outdated else {"archived": False}
+    before = {"archived": True, "outdated": list(outdated)} if outdated else {"archived": False}
     after = {"archived": archived, "key_id": row["key_id"], "usage": row["usage"]}
     return {"before_header": title, "after_header": title, "before": before, "after": after}

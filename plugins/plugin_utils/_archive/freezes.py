@@ -123,7 +123,9 @@ def list_usable(series: Iterable[records.RevisionOrProblem], freeze: Frozen | No
     return [item for item in sound if freeze is None or item.number in freeze.lifted_for]
 
 
-def read_lifts(vault: Vault, freeze_ids: Mapping[str, str], agents: Mapping[str, Iterable[str]]) -> dict[str, dict]:
+def read_lifts(
+    vault: Vault, freeze_ids: Mapping[str, str], agents: Mapping[str, Iterable[str]]
+) -> dict[str, dict[str, list[bytes]]]:
     """Per key ID and agent ID the envelopes of lifts, oldest first and unverified, in one bulk read.
 
     Args:

@@ -17,12 +17,14 @@ import os
 import re
 import tempfile
 from collections.abc import Iterable, Iterator
-from typing import IO
+from typing import IO, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Refusal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
@@ -42,6 +44,36 @@ _STATES = {
 }
 #: Rows of each state that the summary names.
 _NAMED = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
+
+
+class _KeyMembers(TypedDict, total=False):
+    """The members of a key's row. A key with an error lacks the last three."""
+
+    key_id: str | None
+    owner: str
+    algorithm: str | None
+    subject: str | None
+    not_after: str | None
+    may_decrypt: bool
+    refusal: Refusal | None
+    alarm: bool
+    changed: bool
+
+
+class ReportRow(_KeyMembers):
+    """One key in one file, or a file without a key. ``line`` is None for a file that is not in the list."""
+
+    file: str
+    line: int | None
+    error: Refusal | None
+
+
+class _Cells(ReportRow):
+    """A row with the columns that are derived from it."""
+
+    state: str
+    error_class: str | None
+    reason: str | None
 
 
 @contextlib.contextmanager
@@ -81,7 +113,7 @@ class Report:
         self._named: dict[str, list[str]] = {state: [] for state in _STATES}
         self._owners: set[str] = set()
 
-    def add(self, rows: Iterable[dict]) -> None:
+    def add(self, rows: Iterable[ReportRow]) -> None:
         """The rows of one batch, which has all copies of its keys."""
         counted = set()
         for row in rows:
@@ -99,7 +131,7 @@ class Report:
                 reason = f": {cells['reason']}" if state != "dual-use" else ""
                 self._named[state].append(show(f"  line {row['line']} {row['file']}".rstrip() + reason))
 
-    def finish(self, files: int) -> dict:
+    def finish(self, files: int) -> TaskResult:
         """Write the report, except in check mode; returns the task's result."""
         path = None if self._check_mode else self._path
         if path:
@@ -148,9 +180,10 @@ class Report:
         return "; ".join(f"{self._counts[state]} {text}" for state, text in causes.items() if self._counts[state])
 
 
-def _describe(row: dict) -> dict:
-    problem = row["error"] or row.get("refusal") or {}
-    reason = problem.get("message")
+def _describe(row: ReportRow) -> _Cells:
+    problem = row["error"] or row.get("refusal")
+    error_class = problem.get("class") if problem else None
+    reason = problem.get("message") if problem else None
     if row["error"]:
         state = "failed"
     elif "key_id" not in row:
@@ -164,7 +197,7 @@ def _describe(row: dict) -> dict:
         state = "dual-use" if row["may_decrypt"] else "signing"
     else:
         state = "refused"
-    return {**row, "state": state, "error_class": problem.get("class"), "reason": reason}
+    return {**row, "state": state, "error_class": error_class, "reason": reason}
 
 
 def _encode(cells: Iterable[object]) -> bytes:

@@ -7,15 +7,33 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HandoverIncomplete
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _LISTED = 10
+
+
+@final  # lets mypy distinguish the rows by ``"key_owner" in row``
+class _KeyRow(TypedDict):
+    """The members of a result row that the summary shows."""
+
+    key_id: str
+    changed: bool
+
+
+class _OwnedKeyRow(TypedDict):
+    """The same members of a row that also names the key's owner."""
+
+    key_id: str
+    changed: bool
+    key_owner: str
 
 
 def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
@@ -30,7 +48,9 @@ def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
     return [*lines, *(show(f"{count} more: {state}") for state, count in rest.items())]
 
 
-def conclude(rows: list[dict], verb: str, undone: Mapping[str, str], remedy: str, check_mode: bool) -> dict:
+def conclude(
+    rows: Sequence[_KeyRow | _OwnedKeyRow], verb: str, undone: Mapping[str, str], remedy: str, check_mode: bool
+) -> TaskResult:
     """The result of a handover step, which fails if work is left.
 
     Args:

@@ -17,12 +17,14 @@ import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
     HostFailed,
-    HostReply,
     checked_form,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
@@ -32,6 +34,29 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: A key reference that -e name=value takes as it is, also in a list with commas.
 _PLAIN = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
+
+
+@final  # lets mypy distinguish the rows by ``"action" in row``
+class _StateRow(TypedDict):
+    """A result row that reports a lost key in its state."""
+
+    key: str
+    state: str
+
+
+class _ActionRow(TypedDict):
+    """A result row that may also report a lost key in its action."""
+
+    key: str
+    state: str
+    action: str
+
+
+class _UsageItem(TypedDict):
+    """The members of an item of ``keys`` that identify a missing key."""
+
+    key: str
+    usage: str | None
 
 
 @dataclass(frozen=True)
@@ -50,20 +75,24 @@ class Belonging:
         """With the keys that only the host's receipts expect."""
         return Belonging(self.expected, {**receipted, **self.named})
 
-    def find_lost(self, rows: Iterable[dict]) -> dict[str, str]:
+    def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
         """By key reference, the IDs of those that a module's results report as lost."""
         named = (row for row in rows if self.named and row["key"] in self.named)
-        return {row["key"]: self.named[row["key"]] for row in named if "lost" in (row.get("action"), row["state"])}
+        return {row["key"]: self.named[row["key"]] for row in named if _is_lost(row)}
 
 
-def read_receipted(reply: HostReply) -> dict[str, str]:
+def _is_lost(row: _StateRow | _ActionRow) -> bool:
+    return row["state"] == "lost" or ("action" in row and row["action"] == "lost")
+
+
+def read_receipted(reply: AnyHostReply) -> dict[str, str]:
     """By key reference, the key IDs that the host's receipts expect."""
     receipted = _read_texts(reply, "receipted")
     with checked_form("its receipts"):
         return {key: check_digest(key_id) for key, key_id in receipted.items()}
 
 
-def locate(vault: Vault, host: str, items: Iterable[dict], reply: HostReply) -> dict[str, str]:
+def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
     """The same for version 1 receipts, which name no location: the vault has it, under the archiving host's name.
 
     If this vault lacks the key, any missing key of the same usage may be the lost one.
@@ -79,7 +108,7 @@ def locate(vault: Vault, host: str, items: Iterable[dict], reply: HostReply) -> 
         for place, key_id in places.find_expected(vault, other).items()
         if key_id in usages
     }
-    unknown = {usages[key_id]: key_id for key_id, series in archived.items() if not series}
+    unknown: dict[str | None, str] = {usages[key_id]: key_id for key_id, series in archived.items() if not series}
     return {
         item["key"]: key_id
         for item in items
@@ -91,7 +120,7 @@ def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> Sound:
     return {key_id: [] for key_id in key_ids} if vault is None else records.read_valid(vault, set(key_ids))
 
 
-def _read_texts(reply: HostReply, name: str) -> dict[str, str]:
+def _read_texts(reply: AnyHostReply, name: str) -> dict[str, str]:
     value = reply.relay.get(name, {}) if isinstance(reply.relay, dict) else {}
     with checked_form("its receipts"):
         if not isinstance(value, dict) or not all(isinstance(text, str) for text in value.values()):
@@ -119,7 +148,7 @@ def note(vault: Vault, host: str, keys: Mapping[str, str], known: Belonging) -> 
 
 
 def require_none(
-    vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], result: dict
+    vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], result: TaskResult
 ) -> None:
     """Raise HostFailed with the error class ``KeyLost`` if a key is lost; ``result`` has the others, which are done."""
     if lost:

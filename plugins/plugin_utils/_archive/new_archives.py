@@ -18,6 +18,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
+    FactsRow,
+    KeyItem,
+    RelayedKey,
+    RelayedReceipt,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import (
     RecoveryGroup,
@@ -32,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
 
 
 def read_sealed_keys(
-    relayed: Mapping[str, dict],
+    relayed: Mapping[str, RelayedKey],
     answers: Mapping[str, str],
     owners: Mapping[str, str],
     groups: tuple[RecoveryGroup, ...],
@@ -45,7 +51,7 @@ def read_sealed_keys(
     return {key_id: _read_sealed_key(item, owners[key_id], groups) for key_id, item in relayed.items()}
 
 
-def _read_sealed_key(relayed: dict, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
+def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
     """What the host sealed, for exactly the groups and agents that were asked for."""
     message = canonical.decode(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
@@ -70,12 +76,14 @@ def _read_sealed_key(relayed: dict, key_owner: str, groups: tuple[RecoveryGroup,
     )
 
 
-def make_records(host: str, items: list[dict], chunk: list[Decision], sealed: Mapping[str, SealedKey]) -> list[Record]:
+def make_records(
+    host: str, items: list[KeyItem], chunk: list[Decision], sealed: Mapping[str, SealedKey]
+) -> list[Record]:
     """A record for each of these items of ``keys``."""
     return [
         record_of(
             sealed[decision.key_id],
-            _read_facts(decision.row),
+            _read_facts(decision),
             host=host,
             place=item["place"] or decision.row["key"],
             certificates=decision.certificates,
@@ -84,7 +92,7 @@ def make_records(host: str, items: list[dict], chunk: list[Decision], sealed: Ma
     ]
 
 
-def add_certificates(item: dict, decision: Decision) -> Record:
+def add_certificates(item: KeyItem, decision: Decision) -> Record:
     """The decision's revision with the certificates that the key has now.
 
     Raises:
@@ -107,13 +115,13 @@ def _check(built: Record) -> Record:
     return parsed
 
 
-def _read_facts(row: dict) -> KeyFacts:
-    return KeyFacts(
-        row["key_id"], row["algorithm"], canonical.decode(row["public_key"]), row["usage"], row["container"]
-    )
+def _read_facts(decision: Decision) -> KeyFacts:
+    facts = decision.facts
+    public_key = canonical.decode(facts["public_key"])
+    return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])
 
 
-def make_receipt(record: Record, head: Head, row: dict) -> dict:
+def make_receipt(record: Record, head: Head, row: FactsRow) -> RelayedReceipt:
     """What the host keeps of an archive."""
     return {
         "key_id": record.key_id,
@@ -129,12 +137,12 @@ def make_signing_entry(host: str, refused: Decision, proof: str) -> SigningKey:
     """Return the entry in the signing register for a refused key; ``proof`` is base64."""
     return SigningKey(
         key_id=refused.key_id,
-        usage=refused.row["signing_usage"],
-        algorithm=refused.row["algorithm"],
+        usage=str(refused.row["signing_usage"]),
+        algorithm=refused.facts["algorithm"],
         host=host,
         place=refused.row["key"],
         created=times.write_time(times.now()),
-        public_key=canonical.decode(refused.row["public_key"]),
+        public_key=canonical.decode(refused.facts["public_key"]),
         proof=canonical.decode(proof),
     )
 

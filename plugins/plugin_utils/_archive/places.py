@@ -15,7 +15,8 @@ A key that is not at its place is lost. Whoever is about to make another one the
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
@@ -154,14 +155,16 @@ def _read(content: bytes) -> Iterator[tuple[str, str]]:
     yield from ((item["place"], item["key_id"]) for item in value["keys"])
 
 
-def _make_note_writers(host: str, keys: Mapping[str, str]) -> list:
+def _make_note_writers(host: str, keys: Mapping[str, str]) -> list[Callable[[int], bytes]]:
     """Functions that write a note, each for its part of the keys: from the note's number to its content."""
     items = [{"place": place, "key_id": key_id} for place, key_id in keys.items()]
     chunks = [items[start : start + _KEYS] for start in range(0, max(len(items), 1), _KEYS)]
     common = {"format": _FORMAT, "host": host, "created": times.write_time(times.now())}
-    return [
-        lambda number, chunk=chunk: canonical.dumps({**common, "number": number, "keys": chunk}) for chunk in chunks
-    ]
+
+    def write(chunk: list[dict[str, str]], number: int) -> bytes:
+        return canonical.dumps({**common, "number": number, "keys": chunk})
+
+    return [partial(write, chunk) for chunk in chunks]
 
 
 def _make_name(host: str) -> str:

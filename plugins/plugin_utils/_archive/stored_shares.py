@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
@@ -93,7 +94,7 @@ def _list_layered(names: Iterable[str]) -> dict[str, str]:
 
 
 def read_recipients(
-    options: Sequence[Mapping], groups: Sequence[RecoveryGroup], now: datetime.datetime | None
+    options: Sequence[GroupOption], groups: Sequence[RecoveryGroup], now: datetime.datetime | None
 ) -> tuple[dict[str, KemRecipient], list[str]]:
     """By agent ID, whom the layer is for, of those agents that have a ``post_quantum_certificate``; and warnings.
 
@@ -111,11 +112,12 @@ def read_recipients(
     for option, group in zip(options, groups):
         holders: dict[bytes, str] = {}
         for given, agent in zip(option["agents"], group.agents):
-            if not given.get("post_quantum_certificate"):
+            certificate = given.get("post_quantum_certificate")
+            if not certificate:
                 continue
             where = f"recovery_groups: group {group.name!r}, agent {agent.name!r}: post_quantum_certificate"
             try:
-                recipient = read_recipient(given["post_quantum_certificate"], where, now, agent.signing_certificate)
+                recipient = read_recipient(certificate, where, now, agent.signing_certificate)
             except OptionError as error:
                 raise RecoveryGroupError(str(error)) from error
             if holders.setdefault(recipient.public_key, agent.name) != agent.name:

@@ -14,15 +14,24 @@ The check travels with the task's first call (module_utils/_vault_match.py), so 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
+    MATCH_VAULT,
+    MatchRequest,
+    WrappedStep,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    SendStep,
+    checked_form,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
@@ -36,9 +45,9 @@ _EVENT_LIMIT = 10**12
 
 
 class VaultGuard:
-    """Wraps ``ControllerTask.call`` for one task on one host."""
+    """Wraps ``ControllerTask.send`` for one task on one host."""
 
-    def __init__(self, call: Callable[..., HostReply], host: str, inventory: Sequence[str]) -> None:
+    def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
         self._call = call
         self._host = host
         self._inventory = inventory
@@ -47,7 +56,7 @@ class VaultGuard:
 
     def require_no_receipts(self, path: str) -> None:
         """Raise WrongVault if the host has receipts. Call this before a vault is created at ``path``."""
-        reply = self._call(_vault_match.STEP, {"archives": {}, "wrapped": None})
+        reply = self._call(MATCH_VAULT.name, MatchRequest(archives={}, wrapped=None), False)
         if _read_heads(reply):
             raise self._explain_mismatch(f"there is no vault at {path}")
 
@@ -62,7 +71,7 @@ class VaultGuard:
         self._archives = _sample_archives(vault, list(expected.values())[-1:])
         return expected
 
-    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
         """Run a step on the host.
 
         Raises:
@@ -70,8 +79,8 @@ class VaultGuard:
         """
         vault = self._unchecked_vault
         if vault is not None:
-            question = {"archives": self._archives, "wrapped": {"step": step, "relay": relay}}
-            reply = self._call(_vault_match.STEP, question, predicting, **changed)
+            question = MatchRequest(archives=self._archives, wrapped=WrappedStep(step=step, relay=relay))
+            reply = self._call(MATCH_VAULT.name, question, predicting, **changed)
             heads = _read_heads(reply)
             if heads:
                 self._require_match(vault, heads)
@@ -138,7 +147,7 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
     return archives
 
 
-def _read_heads(reply: HostReply) -> list[Head]:
+def _read_heads(reply: AnyHostReply) -> list[Head]:
     """Return the heads in a reply to ``match_vault``; none if the wrapped step has run."""
     if not isinstance(reply.relay, dict):
         return []

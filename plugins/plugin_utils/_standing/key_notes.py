@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -98,16 +99,14 @@ def locate_replacement(key_id: str, host: str) -> str:
     return paths.REPLACED_KEYS + _name(key_id, host)
 
 
-def add_replacements(vault: Vault, host: str, rows: Iterable[Mapping]) -> None:
-    """Note the rows of a switch."""
-    vault.create(
-        {
-            locate_replacement(row["old_key_id"], host): notes.dump(
-                _REPLACED, key_id=row["old_key_id"], host=host, key=row["key"], successor=row["key_id"]
-            )
-            for row in rows
-        }
-    )
+def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) -> None:
+    """Note the changed rows of a switch, which have both key IDs."""
+    objects = {}
+    for row in rows:
+        old_key_id = str(row["old_key_id"])
+        content = notes.dump(_REPLACED, key_id=old_key_id, host=host, key=row["key"], successor=str(row["key_id"]))
+        objects[locate_replacement(old_key_id, host)] = content
+    vault.create(objects)
 
 
 def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[dict[str, str]]:

@@ -38,6 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
@@ -80,7 +82,11 @@ if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
 CHUNK = 256
 
 
-def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[str, str] | None = None) -> dict:
+def run(
+    task: ControllerTask[protocol.Options],
+    facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None,
+    owners: Mapping[str, str] | None = None,
+) -> TaskResult:
     """The whole process; returns the task's result.
 
     Args:
@@ -94,16 +100,18 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
     host_states.require_in_service(task.vault, task.host)
     expected = lost_keys.find_belonging(task.vault, task.host, [item["key"] for item in params["keys"]], task.expected)
     with task.log.refusals_recorded("archive", []):
-        _check_policy(task, params["keys"], groups, without_layer)
-        reply = facts or task.call("facts", {"belongs": sorted(expected.named)})  # 1
+        if not owners:  # an import declares no usages
+            _check_policy(task, [item["usage"] for item in params["keys"]], groups, without_layer)
+        reply = facts or task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.named)))  # 1
         check_not_an_agents(reply.results, groups)
-        advice = _check_policy(task, reply.results, groups, without_layer)
+        usages = [row["usage"] for row in reply.results if not row.get("refusal")]
+        advice = _check_policy(task, usages, groups, without_layer)
     task, rows = _add_predecessors(task, reply)
     check_not_an_agents(rows[len(reply.results) :], groups)
     known = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
     record_absent_agents(task, known.list_latest())
     warnings = [
-        *(reply.raw.get("warnings") or []),
+        *reply.warnings,
         *without_layer,
         *vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", [])),
         *advice,
@@ -130,20 +138,22 @@ def run(task: ControllerTask, facts: HostReply | None = None, owners: Mapping[st
         written = _store(task, groups, recipients, wanted, _note(warnings), reply.relay.get("opened", []))
         belonging = {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)}
         warnings += lost_keys.note(task.vault, task.host, belonging, expected)  # 7
-    result: dict = {**archive_results.make_result(decisions, written), "warnings": warnings}
+    result: TaskResult = {**archive_results.make_result(decisions, written), "warnings": warnings}
     lost = expected.including(lost_keys.read_receipted(reply)).find_lost(result["results"])
     with task.log.refusals_recorded("archive", sorted(set(lost.values()))):  # 8
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
     return result
 
 
-def record_absent_agents(task: ControllerTask, revisions: Iterable[Record] = ()) -> None:
+def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: Iterable[Record] = ()) -> None:
     """Note in the vault which agents of the task's groups are lost, and which agents of these revisions have left."""
     if not task.check_mode:
         absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [], revisions)
 
 
-def _add_predecessors(task: ControllerTask, reply: HostReply) -> tuple[ControllerTask, list[dict]]:
+def _add_predecessors(
+    task: ControllerTask[protocol.Options], reply: HostReply[protocol.FactsReply, protocol.FactsRow]
+) -> tuple[ControllerTask[protocol.Options], list[protocol.FactsRow]]:
     """Return the task and the host's rows, both extended by the old keys that the host has found."""
     items = list(task.params["keys"])
     rows = list(reply.results)
@@ -154,7 +164,7 @@ def _add_predecessors(task: ControllerTask, reply: HostReply) -> tuple[Controlle
 
 
 def _store(
-    task: ControllerTask,
+    task: ControllerTask[protocol.Options],
     groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
     wanted: list[Decision],
@@ -170,7 +180,7 @@ def _store(
 
 
 def _store_keys(
-    task: ControllerTask,
+    task: ControllerTask[protocol.Options],
     groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
     chunk: list[Decision],
@@ -186,22 +196,24 @@ def _store_keys(
     expected = {}
     challenges = {}
     for item in chunk:
-        public_key = canonical.decode(item.row["public_key"])
+        public_key = canonical.decode(item.facts["public_key"])
         challenges[item.key_id], expected[item.key_id] = possession.make_challenge(public_key, item.key_id)
     with task.log.refusals_recorded("archive", [item.key_id for item in chunk]):
         items = [task.params["keys"][item.index] for item in chunk]
-        reply = task.call("seal", {"challenges": challenges, "opened": opened}, keys=items)  # 3
+        reply = task.call(protocol.SEAL, protocol.SealRequest(challenges=challenges, opened=opened), keys=items)  # 3
         owners = {item.key_id: item.key_owner for item in chunk}
         sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected, owners, groups)
     objects = {path: content for key in sealed.values() for path, content in new_archives.objects_of(key).items()}
     task.vault.create(stored_shares.add_layers(objects, recipients))  # 4
     written, head = _add_records(task, new_archives.make_records(task.host, items, chunk, sealed), note)
     receipts = [new_archives.make_receipt(written[item.key_id], head, item.row) for item in chunk]
-    task.call("receipt", {"receipts": receipts})  # 6
+    task.call(protocol.RECEIPT, protocol.ReceiptRequest(receipts=receipts))  # 6
     return written
 
 
-def _add_certificates(task: ControllerTask, decisions: list[Decision], note: str) -> dict[str, Record]:
+def _add_certificates(
+    task: ControllerTask[protocol.Options], decisions: list[Decision], note: str
+) -> dict[str, Record]:
     """New revisions that name the same sealed keys and shares; so the host's receipts stay valid."""
     if not decisions:
         return {}
@@ -209,7 +221,9 @@ def _add_certificates(task: ControllerTask, decisions: list[Decision], note: str
     return _add_records(task, new, note)[0]
 
 
-def _add_records(task: ControllerTask, new: list[Record], note: str) -> tuple[dict[str, Record], Head]:
+def _add_records(
+    task: ControllerTask[protocol.Options], new: list[Record], note: str
+) -> tuple[dict[str, Record], Head]:
     written = records.add_many(task.vault, new)
     if conflicts := signing_register.find_registered(task.vault, written):  # 5
         freezes.raise_alarm(task.vault, task.log, sorted(conflicts))
@@ -217,7 +231,7 @@ def _add_records(task: ControllerTask, new: list[Record], note: str) -> tuple[di
     return written, task.log.write("archive", "success", archived, note, new_keys=True)
 
 
-def read_groups(params: Mapping) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
+def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
     """The recovery groups of the task, whom post-quantum layers are for (by agent ID), and warnings.
 
     Raises:
@@ -225,8 +239,9 @@ def read_groups(params: Mapping) -> tuple[tuple[RecoveryGroup, ...], dict[str, K
     """
     now = times.now()
     groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], now)
-    require_quorum(params["recovery_groups"])
-    return groups, *stored_shares.read_recipients(params["recovery_groups"], groups, now)
+    options = params["recovery_groups"] or []
+    require_quorum(options)
+    return groups, *stored_shares.read_recipients(options, groups, now)
 
 
 def _decode(texts: Sequence[str]) -> tuple[bytes, ...]:
@@ -239,7 +254,9 @@ def _belongs(decision: Decision) -> bool:
     return decision.state in ("archived", "seal") and decision.row["container"] != "pkcs12"
 
 
-def _make_policy_check(task: ControllerTask) -> Callable[[str | None], dict | None] | None:
+def _make_policy_check(
+    task: ControllerTask[protocol.Options],
+) -> Callable[[str | None], protocol.Refusal | None] | None:
     """The refusal of the task's policy for a usage; None without a policy."""
     if task.policy is None:
         return None
@@ -250,19 +267,22 @@ def _make_policy_check(task: ControllerTask) -> Callable[[str | None], dict | No
 
 
 def _check_policy(
-    task: ControllerTask, items: list[dict], groups: tuple[RecoveryGroup, ...], without_layer: list[str]
+    task: ControllerTask[protocol.Options],
+    usages: list[str | None],
+    groups: tuple[RecoveryGroup, ...],
+    without_layer: list[str],
 ) -> list[str]:
-    """Warnings of the policy about the recovery groups; raises PolicyRefused. ``items`` say usages, where known."""
+    """Warnings of the policy about the recovery groups; raises PolicyRefused. A usage is None if it is unknown."""
     if task.policy is None:
         return []
     # Here, so that a play without a policy loads none of it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
-    usages = [item["usage"] for item in items if not item.get("refusal")]
-    return policy_enforcement.check_groups(task.policy, task.params["recovery_groups"], usages, groups, without_layer)
+    options = task.params["recovery_groups"] or []
+    return policy_enforcement.check_groups(task.policy, options, usages, groups, without_layer)
 
 
-def check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> None:
+def check_not_an_agents(rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError for an agent's own key: the agent, or a lost key, would be needed to open it again."""
     for group, agent in [(every, member) for every in groups for member in every.agents]:
         kinds = {agent.agent_id: "encryption", agent.signer_id: "signing"}
@@ -277,7 +297,7 @@ def check_not_an_agents(rows: list[dict], groups: tuple[RecoveryGroup, ...]) -> 
                 )
 
 
-def _note(warnings: list) -> str:
+def _note(warnings: list[str]) -> str:
     """What the event says about evidence that was not looked at; the host's words, so only so many of them."""
     if not warnings:
         return ""
@@ -285,7 +305,7 @@ def _note(warnings: list) -> str:
 
 
 def _record_refusals(
-    task: ControllerTask, decisions: Sequence[Decision], listed: int, known: KeysInVault, note: str
+    task: ControllerTask[protocol.Options], decisions: Sequence[Decision], listed: int, known: KeysInVault, note: str
 ) -> list[str]:
     """Record the refusals in the vault, and return warnings. Decisions after the first ``listed`` are of old keys."""
     refused = [decision for decision in decisions[:listed] if decision.state == "refused"]
@@ -298,6 +318,7 @@ def _record_refusals(
     refusal_records.report(task.vault, task.log, [*refused, *alarmed_old], note)
     if signing := list_to_register(decisions, known):
         items = [task.params["keys"][decision.index] for decision in signing]
-        reply = task.call("prove", {"key_ids": [decision.key_id for decision in signing]}, keys=items)
+        request = protocol.ProveRequest(key_ids=[decision.key_id for decision in signing])
+        reply = task.call(protocol.PROVE, request, keys=items)
         warnings += refusal_records.register(task.vault, task.log, signing, reply.relay["proofs"])
     return warnings

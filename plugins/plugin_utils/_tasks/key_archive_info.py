@@ -13,6 +13,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
@@ -30,7 +32,7 @@ _KEYS = 500
 _Listed = tuple[str, list[str]]
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of key_archive_info.
 
     Raises:
@@ -48,21 +50,23 @@ def run(task: ControllerTask) -> dict:
             check_id(key_id, option)
     listed = records.list_objects(task.vault, after) if wanted is None else _list_named(task.vault, wanted)
     rows = (row for row in _make_rows(task.vault, listed) if owner is None or owner in _list_owners(row))
-    results = [{**row, "requested_place": _find_place(request, row["key_id"])} for row in islice(rows, limit)]
+    results: list[protocol.Row] = [
+        {**row, "requested_place": _find_place(request, row["key_id"])} for row in islice(rows, limit)
+    ]
     return {"changed": False, "results": results, "complete": limit is None or next(rows, None) is None}
 
 
-def _list_owners(row: dict) -> set[str]:
+def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:
     """Of all revisions: a later one by another host must not hide a host's own archive."""
     return {revision["key_owner"] for revision in row["revisions"]}
 
 
-def _choose_wanted(task: ControllerTask) -> list[str] | None:
+def _choose_wanted(task: ControllerTask[protocol.Options]) -> list[str] | None:
     """The key IDs that are asked for, or None for all."""
     return None if task.params["keys"] is None else [item["key_id"] for item in task.params["keys"]]
 
 
-def _request(task: ControllerTask) -> RecoveryRequest | None:
+def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
     """The recovery request whose keys are asked for, verified, or None."""
     request_id = task.params["request_id"]
     if request_id is None:
@@ -81,7 +85,7 @@ def _list_named(vault: Vault, key_ids: Iterable[str]) -> Iterator[_Listed]:
         yield key_id, list(vault.list(paths.record(key_id, 0)[:-1]))
 
 
-def _make_rows(vault: Vault, listed: Iterator[_Listed]) -> Iterator[dict]:
+def _make_rows(vault: Vault, listed: Iterator[_Listed]) -> Iterator[protocol.ArchiveFacts]:
     while chunk := dict(islice(listed, _KEYS)):
         walked = records.walk(vault, chunk)
         freezes_of = freezes.read_contents(vault, chunk)
@@ -91,7 +95,8 @@ def _make_rows(vault: Vault, listed: Iterator[_Listed]) -> Iterator[dict]:
         for key_id, names in chunk.items():
             known = None if signing is None else key_id in signing
             row = _make_row(key_id, walked[key_id], names, frozen.get(key_id), known)
-            yield {**row, "problems": row["problems"] + [_describe(problem) for problem in doubtful.get(key_id, ())]}
+            row["problems"] += [_describe(problem) for problem in doubtful.get(key_id, ())]
+            yield row
 
 
 def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | None:
@@ -108,14 +113,12 @@ def _make_row(
     names: list[str],
     freeze: freezes.Frozen | None,
     signing: bool | None,
-) -> dict:
+) -> protocol.ArchiveFacts:
     sound = records.list_valid(walked)
     problems = [item for item in walked if not isinstance(item, Record)] + records.find_problems_of_names(
         names, len(walked)
     )
-    nothing = {"number": None, "key_owner": None, "usage": None, "algorithm": None, "host": None, "place": None}
-    nothing.update(created=None, sealed_key=None, wrapping=None)
-    latest = _describe_record(sound[-1]) if sound else {**nothing, "groups": []}
+    latest = _describe_record(sound[-1]) if sound else _describe_no_record()
     return {
         "key_id": key_id,
         "archived": bool(sound),
@@ -134,7 +137,7 @@ def _make_row(
     }
 
 
-def _describe(problem: records.RecordProblem) -> dict:
+def _describe(problem: records.RecordProblem) -> protocol.Problem:
     return {"path": problem.path, "text": problem.text}
 
 
@@ -149,14 +152,38 @@ def _find_voiceless(sound: Iterable[Record]) -> Iterator[records.RecordProblem]:
             yield records.RecordProblem(paths.record(revision.key_id, revision.number), text)
 
 
-def _describe_record(item: Record) -> dict:
-    names = ("number", "key_owner", "usage", "algorithm", "host", "place", "created", "sealed_key")
-    facts = {name: getattr(item, name) for name in names}
-    return {**facts, "wrapping": item.wrapping or None, "groups": [_describe_group(group) for group in item.groups]}
+def _describe_record(item: Record) -> protocol.RevisionFacts:
+    return {
+        "number": item.number,
+        "key_owner": item.key_owner,
+        "usage": item.usage,
+        "algorithm": item.algorithm,
+        "host": item.host,
+        "place": item.place,
+        "created": item.created,
+        "sealed_key": item.sealed_key,
+        "wrapping": item.wrapping or None,
+        "groups": [_describe_group(group) for group in item.groups],
+    }
 
 
-def _describe_group(group: RecordedGroup) -> dict:
-    agents = [{"name": agent.name, "agent_id": agent.agent_id} for agent in group.agents]
+def _describe_no_record() -> protocol.RevisionFacts:
+    return {
+        "number": None,
+        "key_owner": None,
+        "usage": None,
+        "algorithm": None,
+        "host": None,
+        "place": None,
+        "created": None,
+        "sealed_key": None,
+        "wrapping": None,
+        "groups": [],
+    }
+
+
+def _describe_group(group: RecordedGroup) -> protocol.GroupFacts:
+    agents = [protocol.AgentFacts(name=agent.name, agent_id=agent.agent_id) for agent in group.agents]
     return {"name": group.name, "threshold": group.threshold, "agents": agents}
 
 

@@ -29,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -56,31 +58,33 @@ _FACTS = {"dest": str, "format": str, "key_id": str, "usage": str}
 _LONGEST = 4096
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The whole process; returns the task's result."""
     for item in task.params["exports"]:
-        if (item["password_to"] or {}).get("vault") and (task.vault is None or not task.params["key_owner"]):
+        password_to = item["password_to"]
+        if password_to and password_to.get("vault") and (task.vault is None or not task.params["key_owner"]):
             raise OptionError("password_to.vault: it needs vault: and key_owner:")
     layers = _read_layers(task.params["exports"])
     rules = _read_rules(task)
     signing = [
         usage for usage in _SIGNING if usage in rules and rules[usage].enforced and rules[usage].value == "token"
     ]
+    request = protocol.ExportRequest(signing=signing)
     if task.vault is None:
         warnings = _judge(task, rules, signing) if rules else []
-        return add_warnings(task.call("export", {"signing": signing}).raw, warnings)
+        return add_warnings(task.call(protocol.EXPORT, request).raw, warnings)
     if not task.check_mode:
         task.vault.require_writable()
     with task.log.refusals_recorded("export", []):
         warnings = _judge(task, rules, signing)  # 1, 2
-        reply = task.call("export", {"signing": signing})  # 3
+        reply = task.call(protocol.EXPORT, request)  # 3
     result = add_warnings(reply.raw, warnings)
     if not task.check_mode:
         _tell(task, _check(reply), result, layers)  # 4
     return result
 
 
-def _read_rules(task: ControllerTask) -> dict[str, Any]:
+def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Any]:
     """The rule ``export`` of each usage for which the policy has one."""
     if task.policy is None:
         return {}
@@ -92,10 +96,10 @@ def _read_rules(task: ControllerTask) -> dict[str, Any]:
     return {usage: rule for usage, rule in named.items() if rule is not None}
 
 
-def _judge(task: ControllerTask, rules: dict[str, Any], signing: list[str]) -> list[str]:
+def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Any], signing: list[str]) -> list[str]:
     """Warnings; raises the refusal of the first key that the policy or the vault does not let out."""
-    rows = _read_facts(task.call("facts", {"signing": signing}))
-    warnings = [text for row in rows for text in _list_advised_against(rules.get(row["usage"]), row)]
+    rows = _read_facts(task.call(protocol.FACTS, protocol.ExportRequest(signing=signing)))
+    warnings = [text for row in rows for text in _list_advised_against(rules.get(row["usage"] or ""), row)]
     if task.vault is None:
         return warnings
     key_ids = sorted({row["key_id"] for row in rows})
@@ -117,7 +121,7 @@ def _judge(task: ControllerTask, rules: dict[str, Any], signing: list[str]) -> l
     return warnings
 
 
-def _list_advised_against(rule: Any, row: dict) -> list[str]:
+def _list_advised_against(rule: Any, row: protocol.FactsRow) -> list[str]:
     """What the rule of a key's usage only advises against; raises PolicyRefused for what it forbids."""
     if rule is None or rule.value == "allowed" or (rule.value == "token" and row["format"] == "token"):
         return []
@@ -131,7 +135,7 @@ def _list_advised_against(rule: Any, row: dict) -> list[str]:
     return [message]
 
 
-def _read_facts(reply: HostReply) -> list[dict]:
+def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.FactsRow]:
     """What the host says of its keys; a key may have no usage.
 
     Raises:
@@ -145,7 +149,7 @@ def _read_facts(reply: HostReply) -> list[dict]:
     return list(reply.results)
 
 
-def _check(reply: HostReply) -> list[dict]:
+def _check(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protocol.UnrecordedExport]:
     """What the host says of its exports, as far as it has its form: it goes into a log that others read.
 
     Raises:
@@ -165,24 +169,31 @@ def _check(reply: HostReply) -> list[dict]:
     return list(reply.relay["untold"])
 
 
-def _read_layers(exports: Iterable[Mapping]) -> dict[str, KemRecipient]:
+def _read_layers(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipient]:
     """By destination, whom the post-quantum layer of the message with its password is for."""
     recipients = {}
     for item in exports:
-        if text := (item["password_to"] or {}).get("post_quantum_certificate"):
+        password_to = item["password_to"]
+        text = password_to.get("post_quantum_certificate") if password_to else None
+        if text:
             where = f"{item['dest']}: password_to.post_quantum_certificate"
             recipients[item["dest"]] = stored_shares.read_recipient(text, where, times.now())
     return recipients
 
 
-def _tell(task: ControllerTask, untold: list[dict], result: dict, layers: Mapping[str, KemRecipient]) -> None:
+def _tell(
+    task: ControllerTask[protocol.Options],
+    untold: list[protocol.UnrecordedExport],
+    result: TaskResult,
+    layers: Mapping[str, KemRecipient],
+) -> None:
     """Write the events, put messages with passwords into the vault, and have the host note that.
 
     What an ended run left untold is among them, so there is an event too many at most, and never an export without one.
     """
     if not untold:
         return
-    owner = task.params["key_owner"]
+    owner = task.params["key_owner"] or ""
     messages = [export for export in untold if export["message"]]
     if messages and not owner:
         raise OptionError(
@@ -195,22 +206,34 @@ def _tell(task: ControllerTask, untold: list[dict], result: dict, layers: Mappin
         keys = [(key_id, f"password of {export['dest']}") for export in messages for key_id in export["key_ids"]]
         task.log.write("deliver", "success", host_claims.list_event_keys(task.vault, task.host, keys), detail)
         task.vault.create({_make_path(owner, each): _make_object(task, owner, each, layers) for each in messages})
-    task.call("close", {"told": list(dict.fromkeys(export["dest"] for export in untold))})
+    destinations = list(dict.fromkeys(export["dest"] for export in untold))
+    task.call(protocol.CLOSE, protocol.CloseRequest(told=destinations))
     result["changed"] = True
     names = {export["dest"]: _make_path(owner, export) for export in messages}
-    for row in result["results"]:
+    rows: list[protocol.Row] = result["results"]
+    for row in rows:
         if row["dest"] in names:
             row["password_object"] = names[row["dest"]]
 
 
-def _make_path(owner: str, export: dict) -> str:
+def _make_path(owner: str, export: protocol.UnrecordedExport) -> str:
     return paths.delivery(
         canonical.hash_bytes(owner.encode("utf-8")), canonical.hash_bytes(canonical.decode(export["message"]))
     )
 
 
-def _make_object(task: ControllerTask, owner: str, export: dict, layers: Mapping[str, KemRecipient]) -> bytes:
-    facts = {name: export[name] for name in ("dest", "digest", "key_ids", "message")}
+def _make_object(
+    task: ControllerTask[protocol.Options],
+    owner: str,
+    export: protocol.UnrecordedExport,
+    layers: Mapping[str, KemRecipient],
+) -> bytes:
+    facts = {
+        "dest": export["dest"],
+        "digest": export["digest"],
+        "key_ids": export["key_ids"],
+        "message": export["message"],
+    }
     facts.update(key_owner=owner, host=task.host, created=times.write_time(times.now()), format=VERSION)
     if export["dest"] in layers:
         # Not at the top: few owners have such a key.

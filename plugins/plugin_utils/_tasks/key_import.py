@@ -15,26 +15,41 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ImportIncomplete, RecoveryGroupError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_import as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    SendStep,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import import_report
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.import_report import ReportRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 
 #: Files in one batch.
 BATCH = key_archive.CHUNK
 
 
-def run(task: ControllerTask) -> dict:
+class _ListedItem(archive_protocol.KeyItem):
+    """An item of key_archive's ``keys``, with the line of its file in the list."""
+
+    line: int
+
+
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The whole process; returns the task's result."""
     recovery_groups, dummy, warnings = key_archive.read_groups(task.params)
     with import_report.opened(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
-            plan = task.call("plan", None)  # 1
-        warnings += plan.raw.get("warnings") or []
+            plan = task.call(protocol.PLAN, None)  # 1
+        warnings += plan.warnings
         total = sum(len(group["lines"]) for group in plan.relay["groups"])
         done = 0
         for groups in _make_batches(plan.relay["groups"]):  # 2
@@ -44,15 +59,15 @@ def run(task: ControllerTask) -> dict:
             warnings = list(dict.fromkeys([*warnings, *more]))
             done += sum(len(group["lines"]) for group in groups)
             task.show(f"{task.host}: {done} of {total} files")
-        report.add({"file": name, "line": None, "error": None} for name in plan.relay["unlisted"])
+        report.add(ReportRow(file=name, line=None, error=None) for name in plan.relay["unlisted"])
         result = report.finish(total)  # 3
     result["warnings"] = [*warnings, *report.list_warnings()]
     failure = report.explain_failure()
     return {**result, "failed": True, "msg": failure, "error_class": ImportIncomplete.__name__} if failure else result
 
 
-def _make_batches(groups: list[dict]) -> Iterator[list[dict]]:
-    batch: list[dict] = []
+def _make_batches(groups: list[protocol.FileGroup]) -> Iterator[list[protocol.FileGroup]]:
+    batch: list[protocol.FileGroup] = []
     size = 0
     for group in groups:
         if batch and size + len(group["lines"]) > BATCH:
@@ -65,36 +80,87 @@ def _make_batches(groups: list[dict]) -> Iterator[list[dict]]:
 
 
 def _import_batch(
-    task: ControllerTask, state: str, groups: list[dict], recovery_groups: tuple[RecoveryGroup, ...]
-) -> tuple[list[dict], list[str]]:
+    task: ControllerTask[protocol.Options],
+    state: str,
+    groups: list[protocol.FileGroup],
+    recovery_groups: tuple[RecoveryGroup, ...],
+) -> tuple[list[ReportRow], list[str]]:
     """The host's rows, those of keys with their items of key_archive's results; and warnings."""
-    facts = task.call("facts", {"state": state, "groups": groups})
-    rows = [_exclude_agents_key(row, recovery_groups) for row in facts.results]
-    keys = [{**row, "place": None} for row in rows if "key_id" in row and not row["error"]]
+    facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
+    rows: list[protocol.FactsRow] = [_exclude_agents_key(row, recovery_groups) for row in facts.results]
+    report_rows = [_make_report_row(row) for row in rows]
+    keys = [row for row in rows if "key_id" in row and not row["error"]]
     if not keys:
-        return rows, list(facts.raw.get("warnings") or [])
+        return report_rows, facts.warnings
 
-    def call(step: str, relay: dict, predicting: bool = False, keys: list[dict] = keys) -> HostReply:
-        if step == "facts":
-            return replace(facts, results=keys)
-        if step in ("seal", "prove"):
-            lines = {key["line"] for key in keys}
+    def call(step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any) -> AnyHostReply:
+        if step == protocol.FACTS.name:
+            return replace(facts, results=list(keys))
+        if step in (protocol.SEAL.name, protocol.PROVE.name):
+            items: list[_ListedItem] = option_overrides["keys"]
+            lines = {item["line"] for item in items}
             needed = [group for group in groups if lines.intersection(group["lines"])]
-            relay = {**relay, "state": state, "groups": needed, "lines": sorted(lines)}
-        return task.send(step, relay)
+            selection = protocol.FileSelection(state=state, groups=needed, lines=sorted(lines))
+            relay = {**relay, **selection}
+        return task.send(step, relay, predicting)
 
-    params = {**task.params, "keys": keys, "key_owner": "", "on_refusal": "skip"}
-    owners = {key["key_id"]: key["owner"] for key in keys}
-    result = key_archive.run(replace(task, params=params, send=call), owners=owners)
-    items = iter(result["results"])
-    return [{**row, **next(items)} if "key_id" in row and not row["error"] else row for row in rows], result["warnings"]
+    owners = {str(key["key_id"]): key["owner"] for key in keys}
+    result = key_archive.run(_make_archive_task(task, keys, call), owners=owners)
+    outcomes: Iterator[archive_protocol.Row] = iter(result["results"])
+    for report_row in report_rows:
+        if "key_id" in report_row and not report_row["error"]:
+            outcome = next(outcomes)
+            report_row["refusal"] = outcome["refusal"]
+            report_row["alarm"] = outcome["alarm"]
+            report_row["changed"] = outcome["changed"]
+    return report_rows, result["warnings"]
 
 
-def _exclude_agents_key(row: dict, recovery_groups: tuple[RecoveryGroup, ...]) -> dict:
+def _make_archive_task(
+    task: ControllerTask[Any], keys: list[protocol.KeyRow], send: SendStep
+) -> ControllerTask[archive_protocol.Options]:
+    """Return the key_archive task for these keys. Its options are used only on the controller."""
+    options: protocol.Options = task.params
+    params = archive_protocol.Options(
+        recovery_groups=options["recovery_groups"],
+        minimum_threshold=options["minimum_threshold"],
+        state_dir=options["state_dir"],
+        policy=task.policy,
+        keys=[_make_item(key) for key in keys],
+        key_owner="",
+        predecessors=False,
+        search=[],
+        authorized_keys=[],
+        on_refusal="skip",
+    )
+    return replace(task, params=params, send=send)
+
+
+def _make_item(row: protocol.KeyRow) -> _ListedItem:
+    return {**keys_to_archive.make_default_item(row["key"]), "line": row["line"]}
+
+
+def _make_report_row(row: protocol.FactsRow) -> ReportRow:
+    report_row = ReportRow(file=row["file"], line=row["line"], error=row["error"])
+    if "key_id" in row:
+        report_row["key_id"] = row["key_id"]
+        report_row["owner"] = row["owner"]
+        report_row["algorithm"] = row["algorithm"]
+        report_row["subject"] = row["subject"]
+        report_row["not_after"] = row["not_after"]
+        report_row["may_decrypt"] = row["may_decrypt"]
+    return report_row
+
+
+def _exclude_agents_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...]) -> protocol.FactsRow:
     """An agent's own key would fail the whole batch."""
+    if "key_id" not in row:
+        return row
     try:
-        key_archive.check_not_an_agents([row] if "key_id" in row else [], recovery_groups)
+        key_archive.check_not_an_agents([row], recovery_groups)
     except RecoveryGroupError as error:
         message = "it is a recovery agent's own key, which is never archived to their group; remove file and row"
-        return {**row, "error": {"class": type(error).__name__, "message": message}}
+        excluded = row.copy()
+        excluded["error"] = {"class": type(error).__name__, "message": message}
+        return excluded
     return row

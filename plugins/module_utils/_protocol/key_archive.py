@@ -1,0 +1,184 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps, relays and result rows of key_archive."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ExistingKeyItem,
+    PolicyOptions,
+    RecoveryGroupOptions,
+    StateDirOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of ``keys``."""
+
+    pin: str | None
+    usage: str | None
+    certificates: list[str]
+    certificate: str | None
+    accept_declared_usage: bool
+    place: str | None
+    rotation_dir: str | None
+
+
+class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
+    """The module's options."""
+
+    keys: list[KeyItem]
+    key_owner: str
+    predecessors: bool
+    search: list[str]
+    authorized_keys: list[str]
+    on_refusal: str
+
+
+#: The class and message of an error that affects one key.
+Refusal = TypedDict("Refusal", {"class": str, "message": str})
+
+
+class Row(TypedDict):
+    """An item of the module's ``results``."""
+
+    key: str
+    key_id: str | None
+    usage: str | None
+    algorithm: str | None
+    state: str
+    changed: bool
+    refusal: Refusal | None
+    alarm: bool
+    record: int | None
+    sealed_key: str | None
+
+
+class FactsRequest(TypedDict):
+    """The key references at which the vault expects an archived key."""
+
+    belongs: list[str]
+
+
+class UnmarkedRefusal(TypedDict, total=False):
+    """Present if a key is refused because its token permits every operation."""
+
+    without_mark: str  # the class of the refusal that remains without those attributes, or empty
+
+
+class FactsRow(UnmarkedRefusal):
+    """The host's facts about one key. Those of the key itself are None if it does not exist."""
+
+    key: str
+    usage: str | None
+    refusal: Refusal | None
+    key_id: str | None
+    algorithm: str | None
+    container: str | None
+    public_key: str | None  # base64
+    receipt: str | None  # the digest of the sealed key that the receipt names
+    stays_inside: str | None  # why the token does not wrap the key again
+    lost: bool
+    signing_usage: str | None  # the explicit signing usage of a refused key
+
+
+class Predecessor(TypedDict):
+    """An old key of the item of ``keys`` with this index."""
+
+    index: int
+    certificate: str | None
+    row: FactsRow
+
+
+class _OptionalFacts(TypedDict, total=False):
+    """The members that key_import omits."""
+
+    opened: list[str]  # the digests of the PKCS#12 files whose certificates were evaluated
+    receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
+    predecessors: list[Predecessor]
+
+
+class FactsReply(_OptionalFacts):
+    """The evidence that accompanies the rows."""
+
+    certificates: dict[str, list[str]]  # base64, by key ID
+    heads: list[tuple[int, str]]  # the event numbers and digests in receipts; JSON turns each pair into a list
+
+
+class SealRequest(TypedDict):
+    """The keys to seal."""
+
+    challenges: dict[str, dict[str, str]]  # possession challenges, by key ID
+    opened: list[str]  # from FactsReply
+
+
+class RelayedShare(TypedDict):
+    """One agent's encrypted share."""
+
+    share_digest: str
+    message: str  # base64
+
+
+class RelayedGroup(TypedDict):
+    """The shares of one recovery group, in the order of its agents."""
+
+    kek_id: str
+    shares: list[RelayedShare]
+
+
+class RelayedKey(TypedDict):
+    """A sealed key with its shares, in the order of the recovery groups."""
+
+    key_id: str
+    usage: str
+    digest: str
+    message: str  # base64
+    groups: list[RelayedGroup]
+    possession: str  # the answer to the challenge
+    wrapping: str
+
+
+class SealReply(TypedDict):
+    """The sealed keys, by key ID."""
+
+    sealed: dict[str, RelayedKey]
+
+
+class ProveRequest(TypedDict):
+    """The refused signing keys that must prove possession, in the order of ``keys``."""
+
+    key_ids: list[str]
+
+
+class ProveReply(TypedDict):
+    """The proofs in base64, by key ID."""
+
+    proofs: dict[str, str]
+
+
+class RelayedReceipt(TypedDict):
+    """The members of ``_model.Receipt``."""
+
+    key_id: str
+    usage: str
+    sealed_key: str
+    log_number: int
+    log_digest: str
+    place: str
+
+
+class ReceiptRequest(TypedDict):
+    """The receipts that the host must store."""
+
+    receipts: list[RelayedReceipt]
+
+
+FACTS: Step[FactsRequest, FactsReply, FactsRow] = Step("facts")
+SEAL: Step[SealRequest, SealReply, None] = Step("seal")
+PROVE: Step[ProveRequest, ProveReply, None] = Step("prove")
+RECEIPT: Step[ReceiptRequest, None, None] = Step("receipt")

@@ -1,0 +1,142 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps, relays and result rows of key_export."""
+
+from __future__ import annotations
+
+from typing import Optional, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ExistingKeyItem,
+    PolicyOptions,
+    StateDirOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of an export's ``keys``."""
+
+    usage: str | None
+    accept_declared_usage: bool
+    certificate: str | None
+    chain: list[str]
+    friendly_name: str | None
+
+
+class PasswordToOption(TypedDict):
+    """An export's ``password_to``."""
+
+    certificate: str | None
+    public_key: str | None
+    dest: str | None
+    vault: bool
+    post_quantum_certificate: str | None
+
+
+#: An export's ``encrypt_to``.
+EncryptToOption = TypedDict(
+    "EncryptToOption", {"certificate": str, "form": str, "from": Optional[str], "to": Optional[str], "subject": str}
+)
+
+
+class ExportItem(TypedDict):
+    """An item of ``exports``."""
+
+    dest: str
+    format: str
+    profile: str
+    mac: str
+    windows_provider: str | None
+    keys: list[KeyItem]
+    password: str | None
+    password_to: PasswordToOption | None
+    encrypt_to: EncryptToOption | None
+    pin: str | None
+    extractable: bool
+    accept_findings: list[str]
+    force: bool
+    mode: str | None
+    owner: str | None
+    group: str | None
+
+
+class Options(PolicyOptions, StateDirOptions):
+    """The module's options."""
+
+    exports: list[ExportItem]
+    key_owner: str | None
+
+
+class ExportRequest(TypedDict):
+    """The signing usages that the policy allows to be exported to a token."""
+
+    signing: list[str]
+
+
+class FactsRow(TypedDict):
+    """An existing key of one export."""
+
+    dest: str
+    format: str
+    key_id: str
+    usage: str | None
+
+
+class ExportedKey(TypedDict):
+    """A key in an item of ``results``."""
+
+    key: str
+    key_id: str | None
+    usage: str | None
+    algorithm: str | None
+
+
+class _OptionalRow(TypedDict, total=False):
+    """The member that the controller adds after it has stored a password in the vault."""
+
+    password_object: str
+
+
+class Row(_OptionalRow):
+    """An item of the module's ``results``."""
+
+    dest: str
+    format: str
+    profile: str | None
+    mac: str | None
+    action: str
+    changed: bool
+    keys: list[ExportedKey]
+    certificates: int
+    digest: str | None
+    password_file: str | None
+
+
+class UnrecordedExport(TypedDict):
+    """An export that has no event in the vault yet."""
+
+    dest: str
+    format: str
+    key_ids: list[str]
+    digest: str
+    message: str  # the encrypted password for the vault in base64, or empty
+
+
+class ExportReply(TypedDict):
+    """The exports that the controller must record, the oldest of each destination first."""
+
+    untold: list[UnrecordedExport]
+
+
+class CloseRequest(TypedDict):
+    """The destinations whose exports the vault has recorded."""
+
+    told: list[str]
+
+
+FACTS: Step[ExportRequest, None, FactsRow] = Step("facts")
+EXPORT: Step[ExportRequest, ExportReply, Row] = Step("export")
+CLOSE: Step[CloseRequest, None, None] = Step("close")

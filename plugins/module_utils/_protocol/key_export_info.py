@@ -1,0 +1,36 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step and result rows of key_export_info."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(TypedDict):
+    """An item of ``keys``."""
+
+    key: str
+    exported_to: list[str]
+
+
+class Options(StateDirOptions):
+    """The module's options."""
+
+    keys: list[KeyItem]
+
+
+class Row(TypedDict):
+    """An item of the module's ``results``."""
+
+    key: str
+    state: str
+    key_id: str | None
+
+
+DEFAULT: Step[None, None, Row] = Step(None)

@@ -1,0 +1,34 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the step that wraps a task's first call, to compare the vault with the host's receipts."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class WrappedStep(TypedDict):
+    """The step to run if the vault matches."""
+
+    step: str | None
+    relay: object
+
+
+class MatchRequest(TypedDict):
+    """A sample of the vault's archives, and the step to run."""
+
+    archives: dict[str, list[str]]  # the digests of the sealed keys, by key ID
+    wrapped: WrappedStep | None  # None requests only the heads
+
+
+class MatchReply(TypedDict):
+    """The reply if the wrapped step did not run. Otherwise the host returns that step's reply."""
+
+    unmatched_heads: list[tuple[int, str]]  # event number and digest; JSON turns each pair into a list
+
+
+MATCH_VAULT: Step[MatchRequest, MatchReply, None] = Step("match_vault")
