@@ -73,7 +73,7 @@ def loads(data: bytes) -> Any:
     return value
 
 
-def load_object(data: bytes, version: str, fields: Mapping[str, type]) -> dict:
+def load_object(data: bytes, version: str, fields: Mapping[str, type]) -> dict[str, Any]:
     """A canonical JSON object of one format: exactly ``fields`` with their types, and ``format`` equal to ``version``.
 
     Args:

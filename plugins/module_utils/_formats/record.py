@@ -41,7 +41,7 @@ _FIELDS = {
     "groups": list,
 }
 _GROUP = {"name": str, "threshold": int, "kek_id": str, "agents": list}
-_AGENT = {
+_AGENT: dict[str, type] = {
     "name": str,
     "agent_id": str,
     "encryption_certificate": str,
@@ -156,7 +156,7 @@ def parse(data: bytes) -> Record:
     )
 
 
-def _load(data: bytes) -> dict:
+def _load(data: bytes) -> dict[str, Any]:
     try:
         return canonical.load_object(data, VERSION, _FIELDS)
     except UnknownVersion:
@@ -186,7 +186,7 @@ def check_id(value: str, option: str) -> str:
     return value
 
 
-def _dump_group(group: RecordedGroup, from_token: bool) -> dict:
+def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
     agents = [
         {
             "name": agent.name,
@@ -202,7 +202,7 @@ def _dump_group(group: RecordedGroup, from_token: bool) -> dict:
     return {"name": group.name, "threshold": group.threshold, "kek_id": group.kek_id, "agents": agents}
 
 
-def _parse_group(value: Any, agent_fields: dict) -> RecordedGroup:
+def _parse_group(value: Any, agent_fields: dict[str, type]) -> RecordedGroup:
     canonical.check_fields(value, _GROUP, "record group")
     agents = tuple(_parse_agent(item, agent_fields) for item in value["agents"])
     check_digest(value["kek_id"], 32)
@@ -211,7 +211,7 @@ def _parse_group(value: Any, agent_fields: dict) -> RecordedGroup:
     return RecordedGroup(value["name"], value["threshold"], value["kek_id"], agents)
 
 
-def _parse_agent(value: Any, agent_fields: dict) -> RecordedAgent:
+def _parse_agent(value: Any, agent_fields: dict[str, type]) -> RecordedAgent:
     canonical.check_fields(value, agent_fields, "record agent")
     for name in ("agent_id", "share_digest", "share"):
         check_digest(value[name])

@@ -26,6 +26,9 @@ _ATTRIBUTES = 0xA0
 _VERSION = 0xA0
 _EXTENSIONS = 0xA3
 
+#: The kind, the signed fields, the public key, and a function that parses the extension lists on demand.
+_SignedParts = tuple[str, list[Element], Element, Callable[[], list[Element]]]
+
 
 @dataclass(frozen=True)
 class Parts:
@@ -72,7 +75,7 @@ def read_public_key(data: bytes) -> tuple[bytes, bytes]:
     return parts[2].whole, whole.whole
 
 
-def _take_apart(data: bytes) -> tuple[Element, tuple[str, list[Element], Element, Callable]]:
+def _take_apart(data: bytes) -> tuple[Element, _SignedParts]:
     # Read as a row of elements: OpenSSL's TRUSTED CERTIFICATE is a certificate and a second element, its settings.
     row = der.read(der.write(der.SEQUENCE, data)).children()
     if not row:
@@ -86,7 +89,7 @@ def _take_apart(data: bytes) -> tuple[Element, tuple[str, list[Element], Element
     return whole, take_apart(fields)
 
 
-def _read_certificate_fields(fields: list[Element]) -> tuple[str, list[Element], Element, Callable]:
+def _read_certificate_fields(fields: list[Element]) -> _SignedParts:
     """TBSCertificate (RFC 5280 section 4.1): the version is absent in X.509 v1; identifiers and extensions may be."""
     if fields[0].tag == _VERSION:
         fields = fields[1:]
@@ -96,7 +99,7 @@ def _read_certificate_fields(fields: list[Element]) -> tuple[str, list[Element],
     return CERTIFICATE, fields, fields[5], lambda: [der.read(element.body) for element in tagged]
 
 
-def _request_fields(fields: list[Element]) -> tuple[str, list[Element], Element, Callable]:
+def _request_fields(fields: list[Element]) -> _SignedParts:
     """CertificationRequestInfo (RFC 2986 section 4.1)."""
     tags = [der.INTEGER, der.SEQUENCE, der.SEQUENCE, _ATTRIBUTES]
     # Some makers leave out empty attributes, against the RFC; OpenSSL reads that too.

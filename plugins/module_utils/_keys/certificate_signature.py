@@ -53,7 +53,7 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
 
     What is signed names the kind of signature and neither key, so the token's signature takes the other one's place.
     """
-    arguments: tuple
+    arguments: tuple[object, ...]
     if isinstance(key, rsa.RSAPrivateKey):
         made = _in_memory(builder, rsa.generate_private_key(65537, 2048))
         arguments = (padding.PKCS1v15(), hashes.SHA256())

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge, ChallengeMaterial
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -53,7 +54,7 @@ _SECRET_SIZE = 32
 _NONCE = re.compile(r"[0-9a-f]{32}")
 
 
-def make_challenge(public_key: bytes, key_id: str) -> tuple[dict, str]:
+def make_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
     """A fresh challenge, and the answer that only the holder of the private key can give.
 
     Args:
@@ -80,7 +81,7 @@ def make_challenge(public_key: bytes, key_id: str) -> tuple[dict, str]:
     return {"nonce": nonce, **challenge}, _answer(secret, key_id, nonce)
 
 
-def answer_challenge(private_key: Any, key_id: str, challenge: dict) -> str:
+def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str:
     """The host's answer in hex.
 
     Args:
@@ -128,7 +129,7 @@ def _make_oaep(key_id: str, nonce: str) -> Any:
     )
 
 
-def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[dict, bytes]:
+def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
     """The challenge without its nonce, and the secret Z."""
     if isinstance(public_key, rsa.RSAPublicKey):
         secret = os.urandom(_SECRET_SIZE)
@@ -139,7 +140,7 @@ def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[dict, bytes]:
     )
 
 
-def _decrypt(private_key: Any, key_id: str, challenge: dict) -> bytes:
+def _decrypt(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
     ciphertext = canonical.decode(challenge["ciphertext"])
     secret = private_key.decrypt(ciphertext, _make_oaep(key_id, challenge["nonce"]))
     if len(secret) != _SECRET_SIZE:
@@ -147,7 +148,7 @@ def _decrypt(private_key: Any, key_id: str, challenge: dict) -> bytes:
     return secret
 
 
-def _agree_with(private_key: Any, _key_id: str, challenge: dict) -> bytes:
+def _agree_with(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
     return _agree(private_key, _load(canonical.decode(challenge["ephemeral_key"])))
 
 

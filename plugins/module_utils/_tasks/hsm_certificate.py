@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     named,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_moment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import explain_unwritten
@@ -56,7 +57,7 @@ except ImportError:
 class _Pair:
     """A key with its certificate; ``token`` and ``key`` are None for what check mode presumes."""
 
-    item: dict = field(repr=False)
+    item: protocol.KeyItem = field(repr=False)
     certificate: Any = field(repr=False)
     token: OpenToken | None = None
     key: TokenObject | None = None
@@ -89,7 +90,7 @@ def _is_own(item: TokenObject, value: bytes) -> bool:
     return item.object_id == key_id[:40]
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring.
 
     Raises:
@@ -109,7 +110,7 @@ def run(task: HostTask) -> FlowResult:
     return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
 
 
-def _read_item(item: dict) -> Asked:
+def _read_item(item: protocol.KeyItem) -> Asked:
     with named(item["key"]):
         uri = reference.parse(item["key"]).uri
         if uri is None:
@@ -117,7 +118,7 @@ def _read_item(item: dict) -> Asked:
         return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
-def _look(item: dict, token: OpenToken | None, check_mode: bool) -> _Pair:
+def _look(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> _Pair:
     with named(item["key"]):
         certificate = _read_certificate(item["certificate"])
         pair = token.key(reference.parse(item["key"]).uri) if token else None
@@ -166,7 +167,7 @@ def _remove(certificates: list[TokenObject]) -> None:
         key_pairs.destroy_object(certificate)
 
 
-def _make_row(pair: _Pair, changed: bool, state_dir: str) -> dict:
+def _make_row(pair: _Pair, changed: bool, state_dir: str) -> protocol.Row:
     token = pair.token
     key = pair.key
     key_id = identity.key_id_of_public_key(pair.certificate.public_key())

@@ -21,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import TOKEN_PARTS, read_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe, session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -28,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Look at every item of the option ``tokens``.
 
     Raises:
@@ -45,7 +47,7 @@ def run(task: HostTask) -> FlowResult:
 
 
 @contextlib.contextmanager
-def locked_for_logins(wanted: Sequence[tuple[str, str | None]], task: HostTask) -> Iterator[None]:
+def locked_for_logins(wanted: Sequence[tuple[str, str | None]], task: HostTask[StateDirOptions]) -> Iterator[None]:
     """The libraries of tokens that are logged in to, locked for every other process with this state folder.
 
     Check mode makes no folder, so it locks only where an earlier run made it.
@@ -67,7 +69,7 @@ def locked_for_logins(wanted: Sequence[tuple[str, str | None]], task: HostTask) 
         yield
 
 
-def _look_at(item: dict, named: TokenUri, pin: str | None) -> dict:
+def _look_at(item: protocol.TokenItem, named: TokenUri, pin: str | None) -> protocol.Row:
     library = libraries.load(str(named.module_path))
     parts = {part: getattr(named, part) for part in TOKEN_PARTS}
     tokens = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
@@ -78,8 +80,13 @@ def _look_at(item: dict, named: TokenUri, pin: str | None) -> dict:
     }
 
 
-def _make_row(facts: TokenFacts, token: Any, item: dict, pin: str | None) -> dict:
-    row = {**make_row_of_facts(facts), "mechanisms": _list_mechanisms(token), "objects": [], "probe": []}
+def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None) -> protocol.TokenRow:
+    row: protocol.TokenRow = {
+        **make_row_of_facts(facts),
+        "mechanisms": _list_mechanisms(token),
+        "objects": [],
+        "probe": [],
+    }
     if not facts.initialized:
         return row
     # Writable: that shows which claims of a card are true (claims.py).
@@ -93,12 +100,20 @@ def _make_row(facts: TokenFacts, token: Any, item: dict, pin: str | None) -> dic
     return row
 
 
-def make_row_of_facts(facts: TokenFacts) -> dict:
+def make_row_of_facts(facts: TokenFacts) -> protocol.TokenFactsRow:
     """The facts of a token, as the modules return them."""
-    names = ("slot_id", "slot_description", "label", "manufacturer", "model", "serial", "initialized")
-    row = {name: getattr(facts, name) for name in names}
-    versions = {"hardware_version": facts.hardware_version, "firmware_version": facts.firmware_version}
-    return {**row, **versions, "flags": list(facts.flags)}
+    return {
+        "slot_id": facts.slot_id,
+        "slot_description": facts.slot_description,
+        "label": facts.label,
+        "manufacturer": facts.manufacturer,
+        "model": facts.model,
+        "serial": facts.serial,
+        "initialized": facts.initialized,
+        "hardware_version": facts.hardware_version,
+        "firmware_version": facts.firmware_version,
+        "flags": list(facts.flags),
+    }
 
 
 def _list_mechanisms(token: Any) -> list[str]:
@@ -106,7 +121,7 @@ def _list_mechanisms(token: Any) -> list[str]:
         return sorted(getattr(mechanism, "name", None) or hex(mechanism) for mechanism in token.slot.get_mechanisms())
 
 
-def _describe_object(token_object: TokenObject) -> dict:
+def _describe_object(token_object: TokenObject) -> protocol.ObjectRow:
     return {
         "kind": token_object.kind,
         "label": token_object.label,

@@ -16,7 +16,7 @@ process at a time does this for a library (a lock), or two would make two tokens
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -30,12 +30,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.hsm_info import make_row_of_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 
-_PINS = ("pin", "so_pin", "old_pin", "old_so_pin")
+_PinName = Literal["pin", "so_pin", "old_pin", "old_so_pin"]
+#: The PINs that each action sets.
+_NEW_PINS: dict[str, tuple[_PinName, ...]] = {"initialize": ("so_pin", "pin"), "set_pin": ("pin",)}
 _CHANGE_OFFICERS = "SO_PIN_TO_BE_CHANGED"
 _CHANGE_USERS = "USER_PIN_TO_BE_CHANGED"
 
@@ -48,7 +52,7 @@ class _Wish:
     library: str
     label: str
     serial: str | None
-    pins: dict[str, str | None] = field(repr=False)
+    pins: protocol.Pins = field(repr=False)
     reinitialize: bool
     destroy_objects: str | None
 
@@ -63,7 +67,7 @@ class _Decision:
     token: Any = field(repr=False)
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """The whole process; see above.
 
     Raises:
@@ -89,7 +93,7 @@ def run(task: HostTask) -> FlowResult:
     return FlowResult(any(row["changed"] for row in rows), rows, diff=[diff for dummy, diff in outcomes if diff])
 
 
-def _read(item: dict) -> _Wish:
+def _read(item: protocol.TokenItem) -> _Wish:
     named = uri.parse(item["uri"])
     if named.module_path is None or named.token is None:
         raise OptionError(
@@ -104,7 +108,7 @@ def _read(item: dict) -> _Wish:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
     if len(named.token.encode()) > 32:
         raise OptionError("uri: a token's label can have at most 32 bytes (PKCS#11)")
-    pins = {name: item[name] for name in _PINS}
+    pins = protocol.Pins(pin=item["pin"], so_pin=item["so_pin"], old_pin=item["old_pin"], old_so_pin=item["old_so_pin"])
     if named.pin_file:
         pins["pin"] = session.read_pin_file(named.pin_file)
     if pins["pin"] is not None and pins["pin"] == pins["so_pin"]:
@@ -143,7 +147,7 @@ def _decide(wish: _Wish) -> _Decision:
 
 def _refuse_mistaken_secrets(decision: _Decision) -> None:
     """No new PIN has one; the PINs that a token has already may."""
-    for name in {"initialize": ("so_pin", "pin"), "set_pin": ("pin",)}.get(decision.action, ()):
+    for name in _NEW_PINS.get(decision.action, ()):
         _mistaken_secrets.refuse_new(name, decision.wish.pins[name])
 
 
@@ -157,12 +161,12 @@ def _decide_new(wish: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
             f"uri: {len(new)} tokens are uninitialised; name the one to initialise by serial=: "
             f"{', '.join((facts.serial for facts, dummy in new))}"
         )
-    for name in ("so_pin", "pin"):
+    for name in _NEW_PINS["initialize"]:
         _require(wish, name, "to initialise the token")
     return _Decision(wish, "initialize", *new[0])
 
 
-def _require(wish: _Wish, name: str, why: str) -> None:
+def _require(wish: _Wish, name: _PinName, why: str) -> None:
     if wish.pins[name] is None:
         raise OptionError(f"{name}: is needed {why} {wish.label!r}")
 
@@ -189,7 +193,7 @@ def _check_may_go(wish: _Wish, facts: TokenFacts, token: Any) -> None:
         )
 
 
-def _predict(decision: _Decision) -> tuple[dict, dict | None]:
+def _predict(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
     """Without a login: a wrong PIN would count. So whether a PIN would be changed is not known."""
     return _make_row(decision, decision.action, decision.facts)
 
@@ -204,7 +208,7 @@ def _find_new_again(decision: _Decision) -> _Decision:
     return _decide_new(decision.wish, libraries.list_tokens(libraries.load(decision.wish.library)))
 
 
-def _carry_out(decision: _Decision) -> tuple[dict, dict | None]:
+def _carry_out(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
     action = decision.action
     wish = decision.wish
     token = decision.token
@@ -261,9 +265,11 @@ def _set_user_pin(wish: _Wish, token: Any) -> None:
 
 def _change_pins(wish: _Wish, token: Any) -> str:
     changed = False
-    for name, who in (("pin", session.USER), ("so_pin", session.SECURITY_OFFICER)):
-        new = wish.pins[name]
-        old = wish.pins[f"old_{name}"]
+    changes = (
+        ("pin", session.USER, wish.pins["pin"], wish.pins["old_pin"]),
+        ("so_pin", session.SECURITY_OFFICER, wish.pins["so_pin"], wish.pins["old_so_pin"]),
+    )
+    for name, who, new, old in changes:
         if new is None or (old is None and who == session.SECURITY_OFFICER):
             continue  # the security officer logs in for a change only
         first = None
@@ -289,9 +295,14 @@ def _change_pins(wish: _Wish, token: Any) -> str:
 _DONE = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_changed", "keep": "kept"}
 
 
-def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[dict, dict | None]:
+def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[protocol.Row, Diff | None]:
     wish = decision.wish
-    row = {"uri": wish.text, "action": _DONE[action], "changed": action != "keep", **make_row_of_facts(after)}
+    row: protocol.Row = {
+        "uri": wish.text,
+        "action": _DONE[action],
+        "changed": action != "keep",
+        **make_row_of_facts(after),
+    }
     if action == "keep":
         return row, None
     title = f"the token {wish.label}"

@@ -55,6 +55,9 @@ _OF_THE_DATA = (
 )
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
+#: The PIN and the objects of each token that is logged in to, by library path and slot ID.
+_Logins = dict[tuple[str, int], tuple[str, list[objects.TokenObject]]]
+
 
 @dataclass(frozen=True)
 class Asked:
@@ -85,13 +88,13 @@ def opened(asked: Sequence[Asked], lock_in: str | None = None) -> Iterator[list[
         TokenError, WrongPin, KeyNotFound, KeyUnreadable (HalvesDiffer): with the option's name in front.
     """
     with contextlib.ExitStack() as stack:
-        known: dict[tuple[str, int], tuple[str, list[objects.TokenObject]]] = {}
+        known: _Logins = {}
         with libraries.locked(lock_in, [str(key.uri.module_path) for key in asked]):
             keys = [_open(key, known, stack) for key in asked]
         yield keys
 
 
-def _open(key: Asked, known: dict, stack: contextlib.ExitStack) -> Any:
+def _open(key: Asked, known: _Logins, stack: contextlib.ExitStack) -> Any:
     try:
         pin = _read_pin(key)
         library = libraries.load(str(key.uri.module_path))

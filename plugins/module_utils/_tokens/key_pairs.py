@@ -282,7 +282,7 @@ def _generate(session: Any, new: NewKey, signs: bool, others: dict[str, Any]) ->
         ) from error
 
 
-def _pair_of(session: Any, new: NewKey, public: dict, private: dict) -> tuple[Any, Any]:
+def _pair_of(session: Any, new: NewKey, public: dict[Any, Any], private: dict[Any, Any]) -> tuple[Any, Any]:
     if new.algorithm.startswith("rsa-"):
         made = session.generate_keypair(
             KeyType.RSA, int(new.algorithm[4:]), label=UNFINISHED, public_template=public, private_template=private

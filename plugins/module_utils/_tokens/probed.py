@@ -52,14 +52,14 @@ def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str,
     return results
 
 
-def _describe_question(library: str, facts: TokenFacts) -> dict:
+def _describe_question(library: str, facts: TokenFacts) -> dict[str, object]:
     status = os.stat(library)
     names = ("serial", "manufacturer", "model", "hardware_version", "firmware_version")
     token_facts = {name: getattr(facts, name) for name in names}
     return {**token_facts, "library": library, "size": status.st_size, "changed": int(status.st_mtime)}
 
 
-def _read(path: str, asked: dict) -> list[Finding] | None:
+def _read(path: str, asked: dict[str, object]) -> list[Finding] | None:
     existing = safe_files.read_existing(path)
     if existing is None:
         return None

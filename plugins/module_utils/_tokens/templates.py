@@ -128,7 +128,7 @@ def ask_twice(make: Callable[[tuple[str, ...]], Any]) -> Any:
         return make(_UNCOMMON)
 
 
-def leave_out(template: dict, names: tuple[str, ...]) -> dict:
+def leave_out(template: dict[Any, Any], names: tuple[str, ...]) -> dict[Any, Any]:
     """The template without the attributes of these names."""
     left_out = {getattr(Attribute, name) for name in names}
     return {name: value for name, value in template.items() if name not in left_out}

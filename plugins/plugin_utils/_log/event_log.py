@@ -119,7 +119,7 @@ def append(
     for start in range(0, max(len(pairs), 1), KEYS_PER_EVENT):
         chunk = tuple(pairs[start : start + KEYS_PER_EVENT])
 
-        def content(end: _End, chunk: tuple = chunk) -> bytes:
+        def content(end: _End, chunk: tuple[tuple[str, str], ...] = chunk) -> bytes:
             before = end.head
             text = detail
             if action != moved_vault.ACTION and (move := moved_vault.move_of(vault, end.content)):

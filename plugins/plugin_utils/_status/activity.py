@@ -23,6 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+    DecisionRow,
+    DrillRow,
+    RequestRow,
+    VoteSummary,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import (
     approval_statement,
     decision_statement,
@@ -64,9 +70,9 @@ class Activity:
         invalid: paths of requests and decisions that do not verify.
     """
 
-    requests: list[dict]
-    decisions: list[dict]
-    drill: dict | None
+    requests: list[RequestRow]
+    decisions: list[DecisionRow]
+    drill: DrillRow | None
     unreceipted: dict[str, str]
     invalid: list[str]
 
@@ -87,8 +93,8 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
     """Everything that somebody has begun and nobody has completed."""
     now = times.write_time(times.now())
     done = _list_completed(events)
-    requests: list[dict] = []
-    decided: list[dict] = []
+    requests: list[RequestRow] = []
+    decided: list[DecisionRow] = []
     drills = []
     invalid = []
     listed = (path for prefix in ("requests/", "decisions/") for path in paging.walk_paths(vault, prefix))
@@ -145,7 +151,7 @@ def _find_unreceipted(survey: Survey, events: Iterable[Event]) -> dict[str, str]
     return {group: time for group, (digest, time) in written.items() if digest not in received and group in groups}
 
 
-def _describe_drill(request: RecoveryRequest, completed: str) -> dict:
+def _describe_drill(request: RecoveryRequest, completed: str) -> DrillRow:
     seconds = (times.parse(completed) - times.parse(request.created)).total_seconds()
     return {"host": request.host, "completed": completed, "seconds": max(int(seconds), 0)}
 
@@ -157,7 +163,7 @@ def _list_remaining(survey: Survey, key_ids: Iterable[str], done: Collection[str
 
 def _describe_request(
     vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, done: Collection[str]
-) -> Iterator[dict]:
+) -> Iterator[RequestRow]:
     if not (remaining := _list_remaining(survey, request.key_ids, done)):
         return
     envelopes: dict[str, dict[str, list[bytes]]] = {}
@@ -168,14 +174,21 @@ def _describe_request(
     for found in remaining:
         poll = approval_statement.make_poll(request_id, request, found.key.key_id, envelopes.get(found.key.key_id, {}))
         votes.count([route.revision for route in found.routes], poll)
-    about = {"id": request_id, "host": request.host, "key_owner": request.key_owner, "reason": request.reason}
-    is_drill = request.key_owner.startswith(_DRILL_OWNER)
-    yield {**about, "drill": is_drill, "expires": request.expires, "key_count": len(remaining), **votes.describe()}
+    yield {
+        "id": request_id,
+        "host": request.host,
+        "key_owner": request.key_owner,
+        "reason": request.reason,
+        "drill": request.key_owner.startswith(_DRILL_OWNER),
+        "expires": request.expires,
+        "key_count": len(remaining),
+        **votes.describe(),
+    }
 
 
 def _describe_decision(
     vault: Vault, survey: Survey, decision_id: str, decision: Decision, done: Collection[str]
-) -> Iterator[dict]:
+) -> Iterator[DecisionRow]:
     holds = {target.key_id: target.holds for page in decisions.read_targets(vault, decision) for target in page}
     remaining = _list_remaining(survey, holds, done)
     remaining = [found for found in remaining if found.key.holds or decision.purpose != "lift_hold"]
@@ -186,12 +199,20 @@ def _describe_decision(
     votes = _Votes(survey.roster)
     for revision in (revision for revisions in present.values() for revision in revisions):
         votes.count([revision], poll)  # a decision needs a quorum for every revision
-    about = {"id": decision_id, "purpose": decision.purpose, "reason": decision.reason, "expires": decision.expires}
     # A decision does not count for a key that has got a hold since, even if that was released again.
     since = decisions.read_holds(vault, present if decision.purpose not in SHARE_PURPOSES else ())
     held = sum(len(series) != holds[key_id] for key_id, series in since.items())
-    row = {**about, "key_count": len(remaining), "held": held, **votes.describe()}
-    yield {**row, "possible": row["possible"] and held < len(remaining)}
+    summary = votes.describe()
+    summary["possible"] = summary["possible"] and held < len(remaining)
+    yield {
+        "id": decision_id,
+        "purpose": decision.purpose,
+        "reason": decision.reason,
+        "expires": decision.expires,
+        "key_count": len(remaining),
+        "held": held,
+        **summary,
+    }
 
 
 class _Votes:
@@ -216,7 +237,11 @@ class _Votes:
         self._needed, self._is_possible = max(self._needed, needed), self._is_possible and not is_short
         self._awaited.update(awaited if needed else ())
 
-    def describe(self) -> dict:
+    def describe(self) -> VoteSummary:
         """Members of a row."""
-        names = {"approved": sorted(self._approved), "awaited": sorted(self._awaited)}
-        return {**names, "needed": self._needed, "possible": self._is_possible}
+        return {
+            "approved": sorted(self._approved),
+            "awaited": sorted(self._awaited),
+            "needed": self._needed,
+            "possible": self._is_possible,
+        }

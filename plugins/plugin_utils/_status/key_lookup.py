@@ -13,6 +13,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+    CertificateRow,
+    HistoryRow,
+    KeyRow,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
@@ -65,7 +70,7 @@ def _fold(text: str) -> str:
     return unicodedata.normalize("NFC", text).casefold().strip()
 
 
-def _has_number(key: ArchivedKey, certificates: Sequence[dict], digits: str) -> bool:
+def _has_number(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
     serials = [int(row["serial"], 16) for row in certificates if row["serial"]]
     return (
         (len(digits) >= _PREFIX and key.key_id.startswith(digits))
@@ -74,13 +79,14 @@ def _has_number(key: ArchivedKey, certificates: Sequence[dict], digits: str) -> 
     )
 
 
-def describe_certificates(key: ArchivedKey) -> list[dict]:
+def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
     """A row for each certificate of any revision."""
     return list(map(_describe_certificate, dict.fromkeys(der for item in key.revisions for der in item.certificates)))
 
 
-def _describe_certificate(der: bytes) -> dict:
-    row = {"sha1": hashlib.sha1(der, usedforsecurity=False).hexdigest(), "sha256": hashlib.sha256(der).hexdigest()}
+def _describe_certificate(der: bytes) -> CertificateRow:
+    sha1 = hashlib.sha1(der, usedforsecurity=False).hexdigest()
+    sha256 = hashlib.sha256(der).hexdigest()
     try:
         certificate = x509.load_der_x509_certificate(der)
         email = [str(item.value) for item in certificate.subject.get_attributes_for_oid(x509.OID_EMAIL_ADDRESS)]
@@ -89,20 +95,31 @@ def _describe_certificate(der: bytes) -> dict:
                 email += extension.value.get_values_for_type(x509.RFC822Name)
         subject = certificate.subject.rfc4514_string({x509.OID_EMAIL_ADDRESS: "emailAddress"})
     except (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
-        return {**row, "subject": "(cannot be parsed)", "serial": None, "email": [], "expires": None}
-    facts = {"subject": subject, "serial": f"{certificate.serial_number:x}", "email": sorted(set(email))}
-    return {**row, **facts, "expires": times.write_time(read_not_after(der))}
+        return CertificateRow(
+            sha1=sha1, sha256=sha256, subject="(cannot be parsed)", serial=None, email=[], expires=None
+        )
+    return {
+        "sha1": sha1,
+        "sha256": sha256,
+        "subject": subject,
+        "serial": f"{certificate.serial_number:x}",
+        "email": sorted(set(email)),
+        "expires": times.write_time(read_not_after(der)),
+    }
 
 
-def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> dict:
+def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> KeyRow:
     """The row of one key; its agents are those of the best route. ``alarms`` has reasons by key ID."""
     key = found.key
     route = next(iter(found.routes), None)
     latest = key.revisions[-1] if key.revisions else None
     return {
         "key_id": key.key_id,
-        **{name: getattr(latest, name, None) for name in ("key_owner", "place", "usage", "algorithm")},
-        "host": key.new_host or getattr(latest, "host", None),
+        "key_owner": latest.key_owner if latest else None,
+        "place": latest.place if latest else None,
+        "usage": latest.usage if latest else None,
+        "algorithm": latest.algorithm if latest else None,
+        "host": key.new_host or (latest.host if latest else None),
         "recoverable": found.is_recoverable,
         "obstacle": found.obstacle,
         "written_off": key.write_off if found.is_written_off else None,
@@ -122,12 +139,19 @@ def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str], 
     }
 
 
-def list_histories(key_ids: Iterable[str], events: Iterable[Event]) -> dict[str, list[dict]]:
+def list_histories(key_ids: Iterable[str], events: Iterable[Event]) -> dict[str, list[HistoryRow]]:
     """By key ID, the events that name the key."""
-    histories: dict[str, list[dict]] = {key_id: [] for key_id in key_ids}
+    histories: dict[str, list[HistoryRow]] = {key_id: [] for key_id in key_ids}
     for event in events:
         for key_id, detail in event.keys:
             if key_id in histories:
-                about = {name: getattr(event, name) for name in ("number", "time", "action", "outcome", "actor")}
-                histories[key_id].append({**about, "detail": "; ".join(filter(None, (detail, event.detail)))})
+                row = HistoryRow(
+                    number=event.number,
+                    time=event.time,
+                    action=event.action,
+                    outcome=event.outcome,
+                    actor=event.actor,
+                    detail="; ".join(filter(None, (detail, event.detail))),
+                )
+                histories[key_id].append(row)
     return histories

@@ -8,9 +8,14 @@ from __future__ import annotations
 
 import datetime
 import shlex
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+    NextStepRow,
+    OpenRow,
+    Status,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -22,7 +27,7 @@ _RENEWAL = datetime.timedelta(days=30)
 _Step = tuple[str, ...]
 
 
-def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[dict]:
+def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[NextStepRow]:
     """``text`` and ``command`` of each step. Words in capitals in a command are for the user to replace.
 
     Args:
@@ -35,6 +40,7 @@ def list_steps(status: Mapping, survey: Survey, inventory: Sequence[str], waitin
         *_for_alarms(status),
         *_for_former_quorums(status, survey, waiting),
         *_for_approvals(status),
+        *_for_decisions(status),
         *_for_agents(status),
         *_for_deposits(status),
     ]
@@ -72,7 +78,7 @@ def _for_keys(survey: Survey) -> Iterator[_Step]:
         yield f"Have the other agents restore the shares of {', '.join(sorted(lost))} for the successors.", "agents"
 
 
-def _for_alarms(status: Mapping) -> Iterator[_Step]:
+def _for_alarms(status: Status) -> Iterator[_Step]:
     if status["alarms"]:
         yield (
             "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
@@ -80,7 +86,7 @@ def _for_alarms(status: Mapping) -> Iterator[_Step]:
         )
 
 
-def _for_former_quorums(status: Mapping, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
+def _for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
     """Recommend the playbook agents only where it can remove a former quorum now."""
     for row in status["retirements"]:
         if row["not_before"]:
@@ -98,7 +104,7 @@ def _for_former_quorums(status: Mapping, survey: Survey, waiting: Collection[str
             yield "Retire the former agents.", "agents"
 
 
-def _for_approvals(status: Mapping) -> Iterator[_Step]:
+def _for_approvals(status: Status) -> Iterator[_Step]:
     for row in (row for row in status["requests"] if row["possible"]):
         request = f"keyops_request_id={row['id']}"
         host = f"keyops_host={row['host']}"
@@ -108,6 +114,9 @@ def _for_approvals(status: Mapping) -> Iterator[_Step]:
             yield "Complete the drill.", "drill", host
         else:
             yield f"Complete request {row['id'][:8]} (for data, run recover_data again).", "recover", host, request
+
+
+def _for_decisions(status: Status) -> Iterator[_Step]:
     for row in (row for row in status["decisions"] if row["possible"]):
         decision = f"keyops_decision_id={row['id']}"
         if row["needed"]:
@@ -118,13 +127,13 @@ def _for_approvals(status: Mapping) -> Iterator[_Step]:
             yield f"Carry out decision {row['id'][:8]}.", "decide", f"keyops_purpose={row['purpose']}", decision
 
 
-def _ask(row: Mapping, what: str) -> str:
+def _ask(row: OpenRow, what: str) -> str:
     """Agents must get the code from the requester: anybody with a credential can put a request into the vault."""
     agents = f"{row['needed']} of {', '.join(row['awaited'])}"
     return f"Have {agents} review {what} {row['id'][:8]}, with the code that the requester gives them."
 
 
-def _for_agents(status: Mapping) -> Iterator[_Step]:
+def _for_agents(status: Status) -> Iterator[_Step]:
     agents = status["agents"]
     soon = times.write_time(times.parse(status["time"]) + _RENEWAL)
     if status["counts"]["recoverable"] and (
@@ -142,7 +151,7 @@ def _for_agents(status: Mapping) -> Iterator[_Step]:
         yield "Collect the agents' replies.", "agents"
 
 
-def _for_deposits(status: Mapping) -> Iterator[_Step]:
+def _for_deposits(status: Status) -> Iterator[_Step]:
     for row in status["deposits"]:
         if row["awaiting_receipt"]:
             files = ("keyops_deposit_receipt=FILE", "keyops_deposit_receipt_certificate=FILE")

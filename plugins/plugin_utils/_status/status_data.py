@@ -10,6 +10,15 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+    AgentRow,
+    DepositRow,
+    KeyCounts,
+    LetterRow,
+    RetirementRow,
+    Status,
+    TallyRow,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -36,7 +45,7 @@ _EXAMPLES = 3
 
 def read_status(
     vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collection[str], inventory: Sequence[str]
-) -> dict:
+) -> Status:
     """The status of a vault that was surveyed.
 
     Args:
@@ -51,7 +60,7 @@ def read_status(
     retirements = revision_retirement.read(vault, find_obsolete(vault, survey), survey.roster)
     waiting = [each for each in retirements if each.is_waiting]
     alarmed = read_alarms(vault, survey, events)
-    status = {
+    status: Status = {
         "format": FORMAT,
         "time": times.write_time(times.now()),
         "vault": vault.place,
@@ -75,9 +84,11 @@ def read_status(
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
         "problems": [*survey.roster.problems, *_describe_invalid(survey, activity)],
+        "next": [],
     }
     waiting_keys = {key_id for each in waiting for key_id in each.key_ids}
-    return {**status, "next": next_steps.list_steps(status, survey, inventory, waiting_keys)}
+    status["next"] = next_steps.list_steps(status, survey, inventory, waiting_keys)
+    return status
 
 
 def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[str, str]:
@@ -90,7 +101,7 @@ def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[s
     }
 
 
-def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> dict[str, object]:
+def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> RetirementRow:
     end = retirement.wait.end if retirement.is_waiting else None
     return {
         "id": retirement.decision_id,
@@ -101,7 +112,7 @@ def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> dict
     }
 
 
-def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[dict[str, object]]:
+def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[LetterRow]:
     decision_ids = {each.decision_id for each in waiting}
     return [
         {**sent.describe(), "optional": sent.letter.step.subject_id in decision_ids}
@@ -126,7 +137,7 @@ def _list_holders(found: Recoverability) -> set[str]:
     return {agent.agent_id for route in found.routes for agent in route.holders}
 
 
-def _count(kept: Sequence[Recoverability], total: int) -> dict[str, int]:
+def _count(kept: Sequence[Recoverability], total: int) -> KeyCounts:
     recoverable = sum(found.is_recoverable for found in kept)
     return {
         "recoverable": recoverable,
@@ -137,9 +148,9 @@ def _count(kept: Sequence[Recoverability], total: int) -> dict[str, int]:
     }
 
 
-def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[dict]:
+def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
     """A row for each text, with the number of its keys and some of them; the most frequent first."""
-    rows: dict[str, dict] = {}
+    rows: dict[str, TallyRow] = {}
     for text, found in pairs:
         row = rows.get(text) or rows.setdefault(text, {"text": text, "key_count": 0, "examples": []})
         row["key_count"] += 1
@@ -148,7 +159,7 @@ def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[dict]:
     return sorted(rows.values(), key=lambda row: (-row["key_count"], row["text"]))
 
 
-def _describe_agent(agent: Agent, key_count: int) -> dict:
+def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
     if agent.can_approve:
         state = "proven" if agent.is_proven else "unproven"
     else:
@@ -164,7 +175,7 @@ def _describe_agent(agent: Agent, key_count: int) -> dict:
     }
 
 
-def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[dict]:
+def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRow]:
     received = {deposit.group: deposit.created for deposit in survey.deposits}
     for group in sorted({*received, *activity.unreceipted}):
         states = Counter(found.deposits.get(group) for found in survey.keys.values())

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
@@ -59,7 +60,7 @@ class Survey:
 
 
 @pause_collector()
-def read_survey(vault: Vault, recovery_groups: Sequence[Mapping], hosts: Collection[str] = ()) -> Survey:
+def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], hosts: Collection[str] = ()) -> Survey:
     """Assess every archived key against the option ``recovery_groups``.
 
     Args:

@@ -13,6 +13,8 @@ from collections.abc import Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import archive_status as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -25,7 +27,7 @@ _BEGINNING = f'{{"format": "{status_data.FORMAT}"'.encode()
 
 
 @pause_collector()
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of archive_status.
 
     Raises:
@@ -68,7 +70,7 @@ def _describe_matches(
     hosts: frozenset[str],
     events: Sequence[Event],
     alarms: Mapping[str, str],
-) -> list[dict]:
+) -> list[protocol.Row]:
     histories = key_lookup.list_histories((found.key.key_id for found in matches), events)
     return [
         {
@@ -80,7 +82,7 @@ def _describe_matches(
     ]
 
 
-def _write(path: str, status: dict, check_mode: bool) -> None:
+def _write(path: str, status: Mapping[str, object], check_mode: bool) -> None:
     """Only an earlier status is replaced: a mistyped path must not cost a vault or a key."""
     try:
         with open(path, "rb") as existing:

@@ -9,6 +9,8 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import deposit_receipt as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import DepositReceipt
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
@@ -18,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_ve
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Store the receipt; list the group's keys that are not current in its deposit."""
     certificate = read_depositor(task.params["certificate"], "certificate")
     content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
@@ -36,13 +38,20 @@ def run(task: ControllerTask) -> dict:
     return {"changed": is_new, **about, "results": list_lacking(survey, deposits.read(task.vault, receipt))}
 
 
-def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[dict]:
+def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[protocol.Row]:
     """A row for each key of the group that is not current in this deposit."""
     rows = []
     for key_id, found in survey.keys.items():
         state = assess(found.key, survey.roster, [deposit]).deposits.get(deposit.group, CURRENT)
         if state != CURRENT:
             latest = found.key.revisions[-1]
-            about = {"key_owner": latest.key_owner, "host": latest.host, "key": latest.place}
-            rows.append({"key_id": key_id, **about, "archived": latest.created, "state": state})
+            row = protocol.Row(
+                key_id=key_id,
+                key_owner=latest.key_owner,
+                host=latest.host,
+                key=latest.place,
+                archived=latest.created,
+                state=state,
+            )
+            rows.append(row)
     return rows

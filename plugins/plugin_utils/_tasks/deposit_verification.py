@@ -22,6 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import deposit_verification as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import (
     DepositReceipt,
@@ -32,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify the deposit in the option ``vault``; write the receipt."""
     params = task.params
     certificate = read_depositor(params["depositor_certificate"], "depositor_certificate")
@@ -70,7 +72,7 @@ def read_depositor(pem: str, option: str) -> bytes:
         raise OptionError(str(error)) from error
 
 
-def _check_keys(task: ControllerTask, manifest: Manifest) -> set[str]:
+def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> set[str]:
     """The owners of all keys; raises ObjectNotFound when one of them could not be opened from here."""
     owners: set[str] = set()
     for dummy, present in current_revisions.walk_present(task.vault):
@@ -84,7 +86,7 @@ def _check_keys(task: ControllerTask, manifest: Manifest) -> set[str]:
     return owners
 
 
-def _write_receipt(task: ControllerTask, manifest: Manifest) -> bool:
+def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -> bool:
     dest = task.params["receipt"]
     if not os.path.isabs(dest):
         raise OptionError("receipt: is not an absolute path")

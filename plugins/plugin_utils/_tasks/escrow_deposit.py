@@ -24,6 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import escrow_deposit as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -52,7 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _KEYS = 100
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Write the deposit of one recovery group."""
     group = task.params["group"]
     dest = task.params["dest"]
@@ -102,7 +104,7 @@ def _make_manifest(deposit: Vault, group: str, keys: int, head: Head) -> Manifes
     )
 
 
-def _sign(task: ControllerTask, deposit: Vault, manifest: Manifest, signing_key: object) -> None:
+def _sign(task: ControllerTask[protocol.Options], deposit: Vault, manifest: Manifest, signing_key: object) -> None:
     """Add the signed manifest, and the first event of the deposit's own log."""
     deposit.create({paths.MANIFEST: manifest.sign(signing_key)})
     head = f"event {manifest.log_head.number}, {manifest.log_head.digest}"

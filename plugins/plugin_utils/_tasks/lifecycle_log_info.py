@@ -10,14 +10,17 @@ from dataclasses import asdict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lifecycle_log_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import Problem
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of lifecycle_log_info.
 
     Raises:
@@ -30,9 +33,9 @@ def run(task: ControllerTask) -> dict:
     report = event_log.verify(task.vault, _read_heads(task.params["expected_heads"]), certificates, since)
     task.log.remember_head(report.head)
     known = {mark.lower() for mark in task.params["known_problems"]}
-    problems = [{**asdict(problem), "known": problem.mark in known} for problem in report.problems]
+    problems = [_describe_problem(problem, known) for problem in report.problems]
     new = [problem for problem in problems if not problem["known"]]
-    result = {
+    result: TaskResult = {
         "changed": False,
         "valid": not new,
         "head": asdict(report.head),
@@ -47,15 +50,33 @@ def run(task: ControllerTask) -> dict:
     return result
 
 
-def _read_heads(options: list[dict]) -> list[Head]:
+def _read_heads(options: list[protocol.HeadOption]) -> list[Head]:
     try:
         return [Head(item["number"], check_digest(item["digest"])) for item in options]
     except FormatError as error:
         raise OptionError("expected_heads: a digest is not 64 lower-case hexadecimal digits") from error
 
 
-def _describe_event(event: Event) -> dict:
-    facts = asdict(event)
-    # ``keys`` would be the dictionary's method in Jinja.
-    del facts["keys"]
-    return {**facts, "on_keys": [{"key_id": key_id, "detail": detail} for key_id, detail in event.keys]}
+def _describe_problem(problem: Problem, known_marks: set[str]) -> protocol.ProblemRow:
+    return {
+        "kind": problem.kind,
+        "number": problem.number,
+        "text": problem.text,
+        "mark": problem.mark,
+        "known": problem.mark in known_marks,
+    }
+
+
+def _describe_event(event: Event) -> protocol.EventRow:
+    return {
+        "number": event.number,
+        "previous": event.previous,
+        "time": event.time,
+        "actor": event.actor,
+        "host": event.host,
+        "action": event.action,
+        "outcome": event.outcome,
+        "detail": event.detail,
+        "signed_by": event.signed_by,
+        "on_keys": [{"key_id": key_id, "detail": detail} for key_id, detail in event.keys],
+    }

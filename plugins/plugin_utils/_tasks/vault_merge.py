@@ -21,6 +21,8 @@ from itertools import islice
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_merge as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
@@ -51,10 +53,14 @@ class _Agent:
 _NOTES_OF_AGENTS = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Merge a copy; then accept a rollback or a new vault, if the task says so and nothing was rejected."""
     path = task.params["copy"]
-    reasons = {option: task.params[option] for option in _ACCEPTANCES if task.params[option]}
+    given = {
+        acceptances.ROLLBACK: task.params["accept_rollback"],
+        acceptances.NEW_VAULT: task.params["accept_new_vault"],
+    }
+    reasons = {option: reason for option, reason in given.items() if reason}
     if not path and not reasons:
         raise OptionError("copy: is required, unless accept_rollback or accept_new_vault is given")
     for option, reason in reasons.items():
@@ -62,7 +68,7 @@ def run(task: ControllerTask) -> dict:
             raise OptionError(f"{option}: is a reason for the event log, not a switch; omit it to accept nothing")
     if path and not os.path.isabs(path):
         raise OptionError("copy: is not an absolute path")
-    result: dict = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
+    result: protocol.Result = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
     if path:
         with naming_option("copy"):
             copy = open_vault({"backend": "sqlite", "path": path}, check_mode=True, make=False)
@@ -76,10 +82,10 @@ def run(task: ControllerTask) -> dict:
         result["summary"] = [*result["summary"], outcome]
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
-    return result
+    return dict(result)
 
 
-def _accept_rollback(task: ControllerTask, reason: str) -> tuple[bool, str]:
+def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
     """Return whether there was a rollback, and the line for the summary."""
     lost = known_heads.find_lost(task.vault)
     if not lost:
@@ -91,7 +97,7 @@ def _accept_rollback(task: ControllerTask, reason: str) -> tuple[bool, str]:
     return True, f"The rollback {'would be' if task.check_mode else 'was'} accepted. {_AFTER_ROLLBACK}"
 
 
-def _accept_new_vault(task: ControllerTask, reason: str) -> tuple[bool, str]:
+def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
     """Return whether the acceptance is new, and the line for the summary."""
     if acceptances.is_recorded(task.vault, [acceptances.NEW_VAULT]):
         return False, "This vault is already accepted."
@@ -107,7 +113,7 @@ def _accept_new_vault(task: ControllerTask, reason: str) -> tuple[bool, str]:
 _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _accept_new_vault}
 
 
-def _merge(task: ControllerTask, copy: Vault) -> dict:
+def _merge(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
     agents = _list_agents(task)
     new, strange, destroyed = _find_new(copy, task.vault, agents)
     retention = merged_history.read_missing(copy, task.vault)
@@ -126,7 +132,7 @@ def _merge(task: ControllerTask, copy: Vault) -> dict:
         for path in new:
             thinned_series.add(task.vault, _name_series(path), copy.read([path])[path])
         task.vault.create(retention.objects)
-    results = [
+    results: list[protocol.Row] = [
         {"agent": agents[agent_id].name, "agent_id": agent_id, "statements": number}
         for agent_id, number in sorted(counted.items(), key=lambda item: (agents[item[0]].name, item[0]))
     ]
@@ -163,7 +169,7 @@ def _name_series(path: str) -> str:
     return path.rsplit("/", 1)[0] + "/"
 
 
-def _list_agents(task: ControllerTask) -> dict[str, _Agent]:
+def _list_agents(task: ControllerTask[protocol.Options]) -> dict[str, _Agent]:
     """By ID the agents of all records and of the option ``recovery_groups``."""
     agents: dict[str, _Agent] = {}
     for sound, dummy in current_revisions.walk_present(task.vault):

@@ -24,6 +24,8 @@ from dataclasses import asdict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, OptionError, VaultStillUsed
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_migration as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
@@ -40,7 +42,7 @@ _PAUSE = 10.0
 _Counts = Mapping[str, Count]
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of vault_migration.
 
     Args:
@@ -94,7 +96,7 @@ class _Walks:
             self._show(f"vault_migration: {self._doing}, {number} objects of {folder}/ so far")
 
 
-def _count_copied(counts: _Counts) -> Counter:
+def _count_copied(counts: _Counts) -> Counter[str]:
     """How many objects were, or are to be, copied; only folders with any."""
     return Counter({folder: count.missing for folder, count in counts.items() if count.missing})
 
@@ -107,7 +109,7 @@ def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
     return head if is_closed else None
 
 
-def _close(task: ControllerTask, counts: _Counts) -> Head:
+def _close(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
     source = task.vaults["source"]
     destination = task.vaults["destination"]
     number = sum(count.objects for count in counts.values())
@@ -160,8 +162,8 @@ def _warn_of_strangers(source: Vault) -> list[str]:
     return [f"the source contains entries that are not vault objects; they were not copied: {shown}"] if names else []
 
 
-def _make_result(counts: _Counts, copied: Counter, head: Head, changed: bool) -> dict:
-    rows = [
+def _make_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:
+    rows: list[protocol.Row] = [
         {"prefix": f"{folder}/", "objects": count.objects, "copied": copied[folder], "destroyed": count.destroyed}
         for folder, count in counts.items()
     ]

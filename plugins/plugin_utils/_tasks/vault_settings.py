@@ -24,6 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     VaultForbidden,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_settings as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_readme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
@@ -61,7 +63,7 @@ class Setting:
     at_least: bool
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of vault_settings.
 
     Raises:
@@ -81,7 +83,7 @@ def run(task: ControllerTask) -> dict:
         raise OptionError(
             f"secret_id_of: {approle[:100]!r} is not an AppRole; specify a path like auth/approle/role/NAME"
         )
-    rows = []
+    rows: list[protocol.Row] = []
     diff = []
     for setting in settings:
         existing = _read(server, setting)
@@ -136,7 +138,7 @@ def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] 
     return fields if isinstance(fields, Mapping) else {}
 
 
-def _check(item: Mapping[str, Any], mount: str) -> Setting:
+def _check(item: protocol.SettingItem, mount: str) -> Setting:
     path = item["path"]
     data = item["data"]
     secret = frozenset(item["secret"])
@@ -224,15 +226,15 @@ def _explain_refusal(setting: Setting, answer: Answer, what: str) -> VaultError:
     return kind(f"settings: the server does not {what} {setting.path}: {answer.status} {errors}")
 
 
-def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> dict:
-    header = {"before_header": setting.path, "after_header": setting.path}
+def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> Diff:
+    path = setting.path
     if setting.absent:
         policy = (existing or {}).get("policy")
-        return {**header, "before": f"{policy or 'present'}\n", "after": ""}
+        return Diff(before_header=path, after_header=path, before=f"{policy or 'present'}\n", after="")
     before = None if existing is None else {name: existing.get(name) for name in setting.data}
     # What stays is shown as the server writes it on both sides: 3600 and 1h would look like a change.
     after = {**(before or {}), **{name: setting.data[name] for name in differing}}
-    return {**header, "before": _show(setting, before), "after": _show(setting, after)}
+    return Diff(before_header=path, after_header=path, before=_show(setting, before), after=_show(setting, after))
 
 
 def _show(setting: Setting, data: Mapping[str, Any] | None) -> object:

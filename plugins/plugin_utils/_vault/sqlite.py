@@ -23,7 +23,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import Any, TypeVar
 from urllib.parse import quote
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -216,9 +216,9 @@ class SqliteVault(Vault):
                     raise self._translate(error) from error
             self._run(_use_log)
 
-    def _select(self, columns: str, paths: Paths) -> list[tuple]:
-        def work(connection: sqlite3.Connection) -> list[tuple]:
-            rows: list[tuple] = []
+    def _select(self, columns: str, paths: Paths) -> list[tuple[Any, ...]]:
+        def work(connection: sqlite3.Connection) -> list[tuple[Any, ...]]:
+            rows: list[tuple[Any, ...]] = []
             for start in range(0, len(paths), 500):  # old builds of SQLite take 999 variables
                 chunk = paths[start : start + 500]
                 marks = ",".join("?" * len(chunk))

@@ -16,6 +16,8 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_settings import Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
@@ -25,8 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 class Outcome:
     """What vault_settings adds to its result: a row, what changed, and a warning when the credential may not do it."""
 
-    rows: list[dict] = field(default_factory=list)
-    diff: list[dict] = field(default_factory=list)
+    rows: list[Row] = field(default_factory=list)
+    diff: list[Diff] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
@@ -44,7 +46,7 @@ def settle(server: Server, check_mode: bool) -> Outcome:
         raise _make_refusal(path, answer)
     fields, version = _parse_secret(answer)
     differing = sorted(name for name, text in readme.write_pages().items() if fields.get(name) != text)
-    row = {"path": path, "changed": readme.is_due(fields), "existed": bool(fields), "fields": differing}
+    row: Row = {"path": path, "changed": readme.is_due(fields), "existed": bool(fields), "fields": differing}
     if not row["changed"]:
         return Outcome([{**row, "fields": []}])
     if not check_mode:
@@ -53,8 +55,9 @@ def settle(server: Server, check_mode: bool) -> Outcome:
             return _make_forbidden(path)
         if written.status != 200:
             raise _make_refusal(path, written)
-    headers = {"before_header": path, "after_header": path}
-    return Outcome([row], [{**headers, "before": _read_digests(fields), "after": _read_digests(readme.write_pages())}])
+    before = _read_digests(fields)
+    after = _read_digests(readme.write_pages())
+    return Outcome([row], [Diff(before_header=path, after_header=path, before=before, after=after)])
 
 
 def _parse_secret(answer: Answer) -> tuple[Mapping[str, Any], int]:

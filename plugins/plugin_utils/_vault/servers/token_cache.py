@@ -106,7 +106,7 @@ def _locked(memory: int) -> Iterator[None]:
                 fcntl.lockf(memory, fcntl.LOCK_UN)
 
 
-def _read(memory: int) -> dict:
+def _read(memory: int) -> dict[str, Any]:
     content = os.pread(memory, _LIMIT, 0)
     try:
         return dict(json.loads(content)) if content else {}
@@ -114,7 +114,7 @@ def _read(memory: int) -> dict:
         return {}
 
 
-def _write(memory: int, kept: dict) -> None:
+def _write(memory: int, kept: dict[str, Any]) -> None:
     content = json.dumps(kept).encode()
     os.ftruncate(memory, 0)
     os.pwrite(memory, content, 0)

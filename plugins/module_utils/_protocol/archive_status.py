@@ -1,0 +1,209 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and return values of archive_status, which runs on the controller (docs/reference/status.md)."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+
+class Options(TypedDict):
+    """The options of archive_status."""
+
+    recovery_groups: list[dict[str, Any]]
+    find: str | None
+    dest: str | None
+
+
+class KeyCounts(TypedDict):
+    """The number of archived keys in each state."""
+
+    recoverable: int
+    at_risk: int
+    not_recoverable: int
+    written_off: int
+    destroyed: int
+
+
+class TallyRow(TypedDict):
+    """The keys that share a cause, reason or host."""
+
+    text: str
+    key_count: int
+    examples: list[str]
+
+
+class AgentRow(TypedDict):
+    """A recovery agent in the inventory."""
+
+    name: str
+    agent_id: str
+    groups: list[str]
+    state: str
+    last_proof: str | None
+    expires: str
+    key_count: int
+
+
+class VoteSummary(TypedDict):
+    """The progress of a recovery request or decision towards a quorum."""
+
+    approved: list[str]
+    awaited: list[str]
+    needed: int
+    possible: bool
+
+
+class OpenRow(VoteSummary):
+    """The members that open recovery requests and open decisions share."""
+
+    id: str
+    reason: str
+    expires: str
+    key_count: int
+
+
+class RequestRow(OpenRow):
+    """An open recovery request."""
+
+    host: str
+    key_owner: str
+    drill: bool
+
+
+class DecisionRow(OpenRow):
+    """An open decision."""
+
+    purpose: str
+    #: The number of keys that were put on hold after the decision was created.
+    held: int
+
+
+class RetirementRow(TypedDict):
+    """A pending retirement of old revisions."""
+
+    id: str | None
+    key_count: int
+    former_agents: list[str]
+    not_before: str | None
+    objection: str | None
+
+
+class LetterRow(TypedDict):
+    """An open letter to an agent."""
+
+    agent: str
+    step: str
+    sent: str
+    state: str
+    reason: str
+    optional: bool
+
+
+class DepositRow(TypedDict):
+    """The deposits of one escrow group."""
+
+    group: str
+    received: str | None
+    awaiting_receipt: str | None
+    counts: dict[str, int]
+
+
+class DrillRow(TypedDict):
+    """A completed recovery drill."""
+
+    host: str
+    completed: str
+    seconds: int
+
+
+class NextStepRow(TypedDict):
+    """A recommended action."""
+
+    text: str
+    command: str | None
+
+
+class Status(TypedDict):
+    """The return value ``status``, in the format ``keyops-status/1``."""
+
+    format: str
+    time: str
+    vault: str
+    stale: str | None
+    counts: KeyCounts
+    not_recoverable: list[TallyRow]
+    written_off: list[TallyRow]
+    alarms: list[TallyRow]
+    at_risk: list[TallyRow]
+    without_host: list[TallyRow]
+    former_agents: list[TallyRow]
+    holds: list[TallyRow]
+    freezes: list[TallyRow]
+    agents: list[AgentRow]
+    requests: list[RequestRow]
+    decisions: list[DecisionRow]
+    retirements: list[RetirementRow]
+    letters: list[LetterRow]
+    deposits: list[DepositRow]
+    drill: DrillRow | None
+    problems: list[str]
+    next: list[NextStepRow]
+
+
+class CertificateRow(TypedDict):
+    """A certificate of an archived key."""
+
+    sha1: str
+    sha256: str
+    subject: str
+    serial: str | None
+    email: list[str]
+    expires: str | None
+
+
+class HistoryRow(TypedDict):
+    """An event that names an archived key."""
+
+    number: int
+    time: str
+    action: str
+    outcome: str
+    actor: str
+    detail: str
+
+
+class KeyRow(TypedDict):
+    """An archived key, as listed in the file ``dest``."""
+
+    key_id: str
+    key_owner: str | None
+    place: str | None
+    usage: str | None
+    algorithm: str | None
+    host: str | None
+    recoverable: bool
+    obstacle: str | None
+    written_off: str | None
+    alarm: str | None
+    risks: list[str]
+    causes: list[str]
+    group: str | None
+    threshold: int | None
+    margin: int | None
+    holders: list[str]
+    proven: list[str]
+    former_quorum: list[str]
+    without_host: bool
+    holds: list[str]
+    freeze_id: str | None
+    deposits: dict[str, str]
+
+
+class Row(KeyRow):
+    """An archived key that matches ``find``."""
+
+    certificates: list[CertificateRow]
+    history: list[HistoryRow]

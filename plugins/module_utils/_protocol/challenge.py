@@ -1,0 +1,22 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the challenge with which a host proves possession of a private key (_keys/possession.py)."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class ChallengeMaterial(TypedDict, total=False):
+    """Exactly one member is present, in base64: ``ciphertext`` for RSA, ``ephemeral_key`` for key agreement."""
+
+    ciphertext: str
+    ephemeral_key: str
+
+
+class Challenge(ChallengeMaterial):
+    """A possession challenge for one key."""
+
+    nonce: str

@@ -1,0 +1,18 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of deposit_verification, which runs on the controller."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class Options(TypedDict):
+    """The options of deposit_verification."""
+
+    signing_key: str
+    signing_key_passphrase: str | None
+    depositor_certificate: str
+    receipt: str

@@ -1,0 +1,79 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and result rows of hsm_info."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class TokenItem(TypedDict):
+    """An item of ``tokens``."""
+
+    uri: str
+    pin: str | None
+    probe: bool
+
+
+class Options(StateDirOptions):
+    """The options of hsm_info."""
+
+    tokens: list[TokenItem]
+
+
+class TokenFactsRow(TypedDict):
+    """The facts that a token reports without a login."""
+
+    slot_id: int
+    slot_description: str
+    label: str
+    manufacturer: str
+    model: str
+    serial: str
+    initialized: bool
+    hardware_version: str
+    firmware_version: str
+    flags: list[str]
+
+
+class ObjectRow(TypedDict):
+    """An object on a token."""
+
+    kind: str
+    label: str
+    id: str
+    key_type: str | None
+    key_id: str | None
+    attributes: dict[str, bool]
+
+
+class ProbeRow(TypedDict):
+    """The result of one test of what a token enforces."""
+
+    name: str
+    outcome: str
+    detail: str
+
+
+class TokenRow(TokenFactsRow):
+    """A token and its contents."""
+
+    mechanisms: list[str]
+    objects: list[ObjectRow]
+    probe: list[ProbeRow]
+
+
+class Row(TypedDict):
+    """The tokens that match one item of ``tokens``."""
+
+    uri: str
+    library: str
+    tokens: list[TokenRow]
+
+
+INSPECT: Step[None, None, Row] = Step(None)

@@ -1,0 +1,59 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and return values of lifecycle_log_info, which runs on the controller."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class HeadOption(TypedDict):
+    """An item of ``expected_heads``."""
+
+    number: int
+    digest: str
+
+
+class Options(TypedDict):
+    """The options of lifecycle_log_info."""
+
+    expected_heads: list[HeadOption]
+    signing_certificates: list[str]
+    known_problems: list[str]
+    since: int
+    fail_on_problems: bool
+
+
+class ProblemRow(TypedDict):
+    """An item of the return value ``problems``."""
+
+    kind: str
+    number: int
+    text: str
+    mark: str | None
+    known: bool
+
+
+class EventKeyRow(TypedDict):
+    """A key that an event names."""
+
+    key_id: str
+    detail: str
+
+
+class EventRow(TypedDict):
+    """An item of the return value ``events``."""
+
+    number: int
+    previous: str
+    time: str
+    actor: str
+    host: str
+    action: str
+    outcome: str
+    detail: str
+    signed_by: str
+    #: Not ``keys``, which would be the dictionary's method in Jinja.
+    on_keys: list[EventKeyRow]
