@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
@@ -60,7 +61,7 @@ def _seal_keys(task: HostTask[protocol.Options], on_tokens: Any) -> dict[str, pr
     return sealed
 
 
-def _seal_file(examined: Examined, files: KeyReader, owned: _Owned, challenge: dict[str, str]) -> protocol.RelayedKey:
+def _seal_file(examined: Examined, files: KeyReader, owned: _Owned, challenge: Challenge) -> protocol.RelayedKey:
     item = examined.item
     evidence = examined.evidence
     key, private_key = files.load_sound(item["key"], item["passphrase"])
@@ -70,7 +71,7 @@ def _seal_file(examined: Examined, files: KeyReader, owned: _Owned, challenge: d
 
 
 def seal_loaded(
-    key: PrivateKey, private_key: object, usage: str, owned: _Owned, challenge: dict[str, str]
+    key: PrivateKey, private_key: object, usage: str, owned: _Owned, challenge: Challenge
 ) -> protocol.RelayedKey:
     """An item of ``sealed``, for an eligible key that was fully checked; ``owned`` is its owner and the groups."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)

@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_halves,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping
@@ -111,7 +112,7 @@ class TokenKeys:
         self._wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
 
     def seal(
-        self, item: KeyItem, usage: str, owned: tuple[str, tuple[RecoveryGroup, ...]], challenge: dict[str, str]
+        self, item: KeyItem, usage: str, owned: tuple[str, tuple[RecoveryGroup, ...]], challenge: Challenge
     ) -> tuple[SealedKey, str]:
         """The sealed key of an eligible item, and the answer to its possession challenge.
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ExistingKeyItem,
     PolicyOptions,
@@ -113,7 +114,7 @@ class FactsReply(_OptionalFacts):
 class SealRequest(TypedDict):
     """The keys to seal."""
 
-    challenges: dict[str, dict[str, str]]  # possession challenges, by key ID
+    challenges: dict[str, Challenge]  # by key ID
     opened: list[str]  # from FactsReply
 
 
