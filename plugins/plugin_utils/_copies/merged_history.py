@@ -13,9 +13,8 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
@@ -86,7 +85,7 @@ def _add_holds(found: Retention, key_id: str, theirs: Sequence[bytes], ours: Seq
     return decision_ids - {""}
 
 
-def _identify(hold: Mapping[str, Any]) -> tuple[str, str, str]:
+def _identify(hold: decisions.Hold) -> tuple[str, str, str]:
     return hold["reason"], hold["decision_id"], hold["created"]
 
 
