@@ -13,6 +13,7 @@ cryptography is loaded only where a key is made or read: options need nothing bu
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from importlib import import_module
 from typing import Any
 
@@ -27,6 +28,16 @@ _EC_USAGES = (*SIGNING, "key_agreement")
 _RSA_USAGES = (*SIGNING, "key_transport")
 _LIBRARY = "cryptography.hazmat.primitives.asymmetric"
 
+#: Signature schemes. With RSA, each format chooses its own padding.
+RSA_SIGNATURE = "rsa"
+ECDSA = "ecdsa"
+EDDSA = "eddsa"
+
+#: Types of possession challenge (_keys/possession.py). XDH is key agreement as in RFC 7748.
+RSA_OAEP = "rsa-oaep"
+ECDH = "ecdh"
+XDH = "xdh"
+
 
 @dataclass(frozen=True)
 class Algorithm:
@@ -40,6 +51,10 @@ class Algorithm:
         hash: what a key signs with, of its own strength (NIST SP 800-57 Part 1, table 2); none where it has its own.
         parameters: EC_PARAMS in hex (PKCS#11 section 6.3) where tokens have such keys: the one to write, and other
             forms that are read.
+        signature_scheme: How a key signs; empty if it cannot. A signing key proves possession with a signature.
+        challenge: How a key for a nonsigning usage proves possession; empty if it cannot.
+        for_agents: Whether recovery agents may have such keys. This is part of the stored formats.
+        signs_possession_statements: Whether a key may sign the CSR of another key (RFC 9883).
     """
 
     word: str
@@ -48,36 +63,72 @@ class Algorithm:
     library: str
     hash: str = ""
     parameters: tuple[str, ...] = ()
+    signature_scheme: str = ""
+    challenge: str = ""
+    for_agents: bool = False
+    signs_possession_statements: bool = False
 
     def curve(self) -> Any:
         """cryptography's object of the curve."""
         return getattr(import_module(f"{_LIBRARY}.ec"), self.library)()
 
     def keys(self, half: str) -> Any:
-        """cryptography's class of ``Private`` or ``Public`` keys of a type without parameters."""
+        """cryptography's class of ``Private`` or ``Public`` keys; not for the row of a single curve."""
         return getattr(import_module(f"{_LIBRARY}.{self.word}"), f"{self.library}{half}Key")
 
 
-_CURVES = (
-    Algorithm("ec-p256", "1.2.840.10045.3.1.7", _EC_USAGES, "SECP256R1", "sha256", ("06082a8648ce3d030107",)),
-    Algorithm("ec-p384", "1.3.132.0.34", _EC_USAGES, "SECP384R1", "sha384", ("06052b81040022",)),
-    Algorithm("ec-p521", "1.3.132.0.35", _EC_USAGES, "SECP521R1", "sha512", ("06052b81040023",)),
-    Algorithm("ec-brainpoolp256r1", "1.3.36.3.3.2.8.1.1.7", _EC_USAGES, "BrainpoolP256R1", "sha256"),
-    Algorithm("ec-brainpoolp384r1", "1.3.36.3.3.2.8.1.1.11", _EC_USAGES, "BrainpoolP384R1", "sha384"),
-    Algorithm("ec-brainpoolp512r1", "1.3.36.3.3.2.8.1.1.13", _EC_USAGES, "BrainpoolP512R1", "sha512"),
-    Algorithm("ec-p192", "1.2.840.10045.3.1.1", (), "SECP192R1"),
-    Algorithm("ec-p224", "1.3.132.0.33", (), "SECP224R1"),
-    Algorithm("ec-secp256k1", "1.3.132.0.10", (), "SECP256K1"),
+#: RSA keys of every size. The size is part of their word (``rsa-3072``) and determines their hash.
+RSA = Algorithm(
+    "rsa",
+    "1.2.840.113549.1.1.1",
+    _RSA_USAGES,
+    "RSA",
+    signature_scheme=RSA_SIGNATURE,
+    challenge=RSA_OAEP,
+    for_agents=True,
+    signs_possession_statements=True,
 )
+
+#: Builds the row of an elliptic curve, with the facts that all curves share.
+_curve = partial(Algorithm, signature_scheme=ECDSA, challenge=ECDH, signs_possession_statements=True)
+
+_CURVES = (
+    _curve(
+        "ec-p256", "1.2.840.10045.3.1.7", _EC_USAGES, "SECP256R1", "sha256", ("06082a8648ce3d030107",), for_agents=True
+    ),
+    _curve("ec-p384", "1.3.132.0.34", _EC_USAGES, "SECP384R1", "sha384", ("06052b81040022",), for_agents=True),
+    _curve("ec-p521", "1.3.132.0.35", _EC_USAGES, "SECP521R1", "sha512", ("06052b81040023",), for_agents=True),
+    _curve("ec-brainpoolp256r1", "1.3.36.3.3.2.8.1.1.7", _EC_USAGES, "BrainpoolP256R1", "sha256"),
+    _curve("ec-brainpoolp384r1", "1.3.36.3.3.2.8.1.1.11", _EC_USAGES, "BrainpoolP384R1", "sha384"),
+    _curve("ec-brainpoolp512r1", "1.3.36.3.3.2.8.1.1.13", _EC_USAGES, "BrainpoolP512R1", "sha512"),
+    _curve("ec-p192", "1.2.840.10045.3.1.1", (), "SECP192R1"),
+    _curve("ec-p224", "1.3.132.0.33", (), "SECP224R1"),
+    _curve("ec-secp256k1", "1.3.132.0.10", (), "SECP256K1"),
+)
+#: Keys on any other curve. They have no usage, but their signatures on certificates can be verified.
+_OTHER_CURVE = _curve("ec", "1.2.840.10045.2.1", (), "EllipticCurve")
 #: Types without parameters (RFC 8410). Tokens name their curves by the OID or by a PrintableString.
 _PLAIN = (
-    Algorithm("ed25519", "1.3.101.112", SIGNING, "Ed25519", "", ("06032b6570", "130c656477617264733235353139")),
-    Algorithm("ed448", "1.3.101.113", SIGNING, "Ed448"),
-    Algorithm("x25519", "1.3.101.110", _AGREEMENT, "X25519", "", ("06032b656e", "130a63757276653235353139")),
-    Algorithm("x448", "1.3.101.111", _AGREEMENT, "X448"),
+    Algorithm(
+        "ed25519",
+        "1.3.101.112",
+        SIGNING,
+        "Ed25519",
+        "",
+        ("06032b6570", "130c656477617264733235353139"),
+        signature_scheme=EDDSA,
+        for_agents=True,
+        signs_possession_statements=True,
+    ),
+    Algorithm("ed448", "1.3.101.113", SIGNING, "Ed448", signature_scheme=EDDSA, for_agents=True),
+    Algorithm(
+        "x25519", "1.3.101.110", _AGREEMENT, "X25519", "", ("06032b656e", "130a63757276653235353139"), challenge=XDH
+    ),
+    Algorithm("x448", "1.3.101.111", _AGREEMENT, "X448", challenge=XDH),
 )
 
 CURVES = {algorithm.oid: algorithm for algorithm in _CURVES}
+_BY_CURVE_NAME = {algorithm.library.lower(): algorithm for algorithm in _CURVES}
 PLAIN = {algorithm.oid: algorithm for algorithm in _PLAIN}
 #: OIDs and words of RFC 9881. Such keys are read where the library can, only so that they can be refused by their type.
 ML_DSA = {f"2.16.840.1.101.3.4.3.{number}": f"ml-dsa-{size}" for number, size in ((17, 44), (18, 65), (19, 87))}
@@ -92,14 +143,41 @@ ALGORITHMS = [
 USUAL = {**dict.fromkeys(SIGNING, "ec-p256"), "key_transport": "rsa-3072", "key_agreement": "ec-p256"}
 
 
+def find_by_word(word: str) -> Algorithm | None:
+    """Return the row of an algorithm name such as ``rsa-3072``, or None if it has none."""
+    return RSA if word.startswith("rsa-") else BY_WORD.get(word)
+
+
+def find_by_key(key: Any, visibility: str) -> Algorithm | None:
+    """Return the row of a key object, or None if its type has none.
+
+    Args:
+        key: A key of cryptography, or a token key that is registered as one (_tokens/card.py).
+        visibility: ``Private`` or ``Public``: the kind of key that is expected.
+    """
+    if isinstance(key, RSA.keys(visibility)):
+        return RSA
+    if isinstance(key, _OTHER_CURVE.keys(visibility)):
+        return _BY_CURVE_NAME.get(key.curve.name.lower(), _OTHER_CURVE)
+    for algorithm in _PLAIN:
+        if isinstance(key, algorithm.keys(visibility)):
+            return algorithm
+    return None
+
+
+def find_signature_scheme(key: Any, visibility: str) -> str:
+    """Return the signature scheme of a key object, or an empty string. The arguments are those of ``find_by_key``."""
+    algorithm = find_by_key(key, visibility)
+    return algorithm.signature_scheme if algorithm else ""
+
+
 def usages_of(word: str) -> tuple[str, ...]:
     """The usages that a key of this type can have; none for types that nothing here can open or verify.
 
     RSA keys of any size have theirs, since old messages are read with old keys.
     """
-    if word.startswith("rsa-"):
-        return _RSA_USAGES
-    return BY_WORD[word].usages if word in BY_WORD else ()
+    algorithm = find_by_word(word)
+    return algorithm.usages if algorithm else ()
 
 
 def list_fitting(usage: str) -> str:
@@ -148,6 +226,16 @@ def check_new(word: str, usage: str) -> None:
         raise AlgorithmError(f"usage: {usage!r} is unknown; choose one of {', '.join(USAGES)}")
     if usage not in usages_of(word):
         raise AlgorithmError(f"algorithm: {word} cannot have the usage {usage}; choose one of {list_fitting(usage)}")
+    if not _can_prove_possession(word, usage):
+        raise AlgorithmError(f"algorithm: {word} has no proof of possession for the usage {usage}; choose another one")
+
+
+def _can_prove_possession(word: str, usage: str) -> bool:
+    """Return whether such a key could enter the signing register or, for a nonsigning usage, the archive."""
+    algorithm = find_by_word(word)
+    if algorithm is None:
+        return False
+    return bool(algorithm.signature_scheme if usage in SIGNING else algorithm.challenge)
 
 
 def check_usage(usage: str, word: str) -> None:

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 try:
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, padding, rsa
+    from cryptography.hazmat.primitives.asymmetric import ec, padding
 except ImportError as error:
     note_missing_library(error)
 
@@ -90,29 +90,36 @@ def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:
     return b"DSSEv1 %d %b %d %b" % (len(kind), kind, len(payload), payload)
 
 
-def _choose_ecdsa_hash(curve: Any) -> Any:
-    names = {algorithm.library.lower(): algorithm.hash for algorithm in _algorithms.CURVES.values()}
-    if not names.get(curve.name.lower()):
-        raise OptionError(f"keys on the curve {curve.name} cannot sign statements; use P-256, P-384 or P-521")
-    return getattr(hashes, names[curve.name.lower()].upper())()
+def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...] | None:
+    """Return what the key's ``sign`` or ``verify`` takes after the message, or None if its type cannot sign.
+
+    Raises:
+        OptionError: The key is on a curve that has no hash.
+    """
+    algorithm = _algorithms.find_by_key(key, visibility)
+    if algorithm is None:
+        return None
+    if algorithm.signature_scheme == _algorithms.RSA_SIGNATURE:
+        return padding.PSS(padding.MGF1(hashes.SHA256()), 32), hashes.SHA256()
+    if algorithm.signature_scheme == _algorithms.ECDSA:
+        if not algorithm.hash:
+            raise OptionError(f"keys on the curve {key.curve.name} cannot sign statements; use P-256, P-384 or P-521")
+        hash_class = getattr(hashes, algorithm.hash.upper())
+        return (ec.ECDSA(hash_class()),)
+    if algorithm.signature_scheme == _algorithms.EDDSA:
+        return ()
+    return None
 
 
 def _sign(key: Any, message: bytes) -> bytes:
-    if isinstance(key, rsa.RSAPrivateKey):
-        return key.sign(message, padding.PSS(padding.MGF1(hashes.SHA256()), 32), hashes.SHA256())
-    if isinstance(key, ec.EllipticCurvePrivateKey):
-        return key.sign(message, ec.ECDSA(_choose_ecdsa_hash(key.curve)))
-    if isinstance(key, (ed25519.Ed25519PrivateKey, ed448.Ed448PrivateKey)):
-        return key.sign(message)
-    raise OptionError("this type of key cannot sign statements; use RSA, P-256, P-384, P-521, Ed25519 or Ed448")
+    arguments = _choose_signature_arguments(key, "Private")
+    if arguments is None:
+        raise OptionError("this type of key cannot sign statements; use RSA, P-256, P-384, P-521, Ed25519 or Ed448")
+    return key.sign(message, *arguments)
 
 
 def _verify(key: Any, signature: bytes, message: bytes) -> None:
-    if isinstance(key, rsa.RSAPublicKey):
-        key.verify(signature, message, padding.PSS(padding.MGF1(hashes.SHA256()), 32), hashes.SHA256())
-    elif isinstance(key, ec.EllipticCurvePublicKey):
-        key.verify(signature, message, ec.ECDSA(_choose_ecdsa_hash(key.curve)))
-    elif isinstance(key, (ed25519.Ed25519PublicKey, ed448.Ed448PublicKey)):
-        key.verify(signature, message)
-    else:
+    arguments = _choose_signature_arguments(key, "Public")
+    if arguments is None:
         raise SignatureInvalid("the certificate's key cannot sign statements")
+    key.verify(signature, message, *arguments)

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, padding, rsa
+    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 except ImportError as error:
     note_missing_library(error)
 
@@ -44,7 +45,7 @@ def identify_issuer(public_key: Any, certificate: x509.Certificate | None) -> x5
 
 
 def _in_memory(builder: Any, key: Any) -> Any:
-    edwards = isinstance(key, (ed25519.Ed25519PrivateKey, ed448.Ed448PrivateKey))
+    edwards = _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA
     return builder.sign(key, None if edwards else hashes.SHA256())
 
 
@@ -54,10 +55,11 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
     What is signed names the kind of signature and neither key, so the token's signature takes the other one's place.
     """
     arguments: tuple[object, ...]
-    if isinstance(key, rsa.RSAPrivateKey):
+    scheme = _algorithms.find_signature_scheme(key, "Private")
+    if scheme == _algorithms.RSA_SIGNATURE:
         made = _in_memory(builder, rsa.generate_private_key(65537, 2048))
         arguments = (padding.PKCS1v15(), hashes.SHA256())
-    elif isinstance(key, ec.EllipticCurvePrivateKey):
+    elif scheme == _algorithms.ECDSA:
         made = _in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
         arguments = (ec.ECDSA(hashes.SHA256()),)
     else:
@@ -85,12 +87,13 @@ def _verify(signed: Any, key: Any) -> bool:
     algorithm = signed.signature_hash_algorithm
     if algorithm is not None and algorithm.digest_size < _DIGEST:
         return False
-    if isinstance(key, rsa.RSAPublicKey):
+    scheme = _algorithms.find_signature_scheme(key, "Public")
+    if scheme == _algorithms.RSA_SIGNATURE:
         used = getattr(signed, "signature_algorithm_parameters", None) or padding.PKCS1v15()
         key.verify(signed.signature, content, used, algorithm)
-    elif isinstance(key, ec.EllipticCurvePublicKey):
+    elif scheme == _algorithms.ECDSA:
         key.verify(signed.signature, content, ec.ECDSA(algorithm))
-    elif isinstance(key, (ed25519.Ed25519PublicKey, ed448.Ed448PublicKey)):
+    elif scheme == _algorithms.EDDSA:
         key.verify(signed.signature, content)
     else:
         return False

@@ -72,4 +72,4 @@ def _generate(algorithm: str, usage: str) -> PrivateKey:
     if usage in NONSIGNING:
         return made
     # Here, where the library's object is at hand: to load an RSA key again would cost as much as to make it.
-    return replace(made, signing_proof=signing_proof.prove(key, made.facts.key_id))
+    return replace(made, signing_proof=signing_proof.require_proof(key, made.facts.key_id))

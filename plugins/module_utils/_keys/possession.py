@@ -29,7 +29,11 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
     BY_WORD,
+    ECDH,
+    RSA_OAEP,
+    XDH,
     Algorithm,
+    find_by_key,
     list_fitting,
     usages_of,
 )
@@ -45,7 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challen
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
+    from cryptography.hazmat.primitives.asymmetric import ec, padding
 except ImportError as error:
     note_missing_library(error)
 
@@ -95,7 +99,7 @@ def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str
     if canonical.hash_bytes(_encode_public_key(private_key.public_key())) != key_id:
         raise PossessionNotProven(f"key {key_id}: the challenge is for a different key")
     try:
-        is_rsa = isinstance(private_key, rsa.RSAPrivateKey)
+        is_rsa = _find_challenge_type(private_key, "Private") == RSA_OAEP
         canonical.check_fields(challenge, {"nonce": str, "ciphertext" if is_rsa else "ephemeral_key": str}, "challenge")
         if not _NONCE.fullmatch(challenge["nonce"]):
             raise FormatError("challenge: the nonce is not 32 hexadecimal digits")
@@ -115,6 +119,11 @@ def check_answer(expected: str, answer: object) -> None:
         )
 
 
+def _find_challenge_type(key: Any, visibility: str) -> str:
+    algorithm = find_by_key(key, visibility)
+    return algorithm.challenge if algorithm else ""
+
+
 def _make_context(key_id: str, nonce: str) -> bytes:
     return f"{VERSION}\n{key_id}\n{nonce}".encode("ascii")
 
@@ -131,7 +140,7 @@ def _make_oaep(key_id: str, nonce: str) -> Any:
 
 def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
     """The challenge without its nonce, and the secret Z."""
-    if isinstance(public_key, rsa.RSAPublicKey):
+    if _find_challenge_type(public_key, "Public") == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
         return {"ciphertext": canonical.encode(public_key.encrypt(secret, _make_oaep(key_id, nonce)))}, secret
     ephemeral = _make_ephemeral_for(public_key)
@@ -154,9 +163,10 @@ def _agree_with(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
 
 def _agree(private_key: Any, public_key: Any) -> bytes:
     """The raw shared secret. cryptography refuses a result of zero (X25519, X448 points of small order: ValueError)."""
-    if _find_algorithm(private_key.public_key()) != _find_algorithm(public_key):
+    algorithm = _find_algorithm(private_key.public_key())
+    if algorithm != _find_algorithm(public_key):
         raise FormatError("challenge: the ephemeral key is of another type or curve")
-    if isinstance(private_key, ec.EllipticCurvePrivateKey):
+    if algorithm.challenge == ECDH:
         return private_key.exchange(ec.ECDH(), public_key)
     return private_key.exchange(public_key)
 
@@ -168,14 +178,14 @@ def _find_algorithm(public_key: Any) -> Algorithm:
         FormatError: it is of another type.
     """
     word = identity.algorithm_of(_encode_public_key(public_key))
-    if "key_agreement" not in usages_of(word):
+    if "key_agreement" not in usages_of(word) or BY_WORD[word].challenge not in (ECDH, XDH):
         raise FormatError("challenge: this key type does not support key agreement")
     return BY_WORD[word]
 
 
 def _make_ephemeral_for(public_key: Any) -> Any:
     algorithm = _find_algorithm(public_key)
-    if isinstance(public_key, ec.EllipticCurvePublicKey):
+    if algorithm.challenge == ECDH:
         return ec.generate_private_key(public_key.curve)
     return algorithm.keys("Private").generate()
 

@@ -6,14 +6,25 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import dsa, ec, rsa
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import explicit_curve
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
+    explicit_curve,
+    generate,
+    identity,
+    possession,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 PLUGINS = Path(__file__).parents[4] / "plugins"
 SCHEMA = PLUGINS / "plugin_utils" / "_policy" / "policy.schema.json"
@@ -71,3 +82,86 @@ def test_a_new_algorithm_touches_five_files(word: str) -> None:
     files = [path for path in PLUGINS.rglob("*") if path.suffix in (".py", ".json", ".yml")]
     naming = {str(path.relative_to(PLUGINS)) for path in files if word in path.read_text(encoding="utf-8")}
     assert naming <= PLACES
+
+
+#: One RSA size stands for all, because they share a row.
+SUPPORTED = ["rsa-2048", *(word for word, row in _algorithms.BY_WORD.items() if row.usages)]
+
+
+def generate_key(word: str):
+    if word == "rsa-2048":
+        return rsa.generate_private_key(65537, 2048)
+    row = _algorithms.BY_WORD[word]
+    if row.oid in _algorithms.CURVES:
+        return ec.generate_private_key(row.curve())
+    return row.keys("Private").generate()
+
+
+@pytest.mark.parametrize("word", SUPPORTED)
+def test_a_key_object_finds_its_row(word: str) -> None:
+    key = generate_key(word)
+    row = _algorithms.find_by_word(word)
+    assert row is not None
+    assert _algorithms.find_by_key(key, "Private") is row
+    assert _algorithms.find_by_key(key.public_key(), "Public") is row
+    assert _algorithms.find_by_key(key.public_key(), "Private") is None
+
+
+@pytest.mark.parametrize("word", SUPPORTED)
+def test_every_usage_has_a_working_proof_of_possession(word: str) -> None:
+    key = generate_key(word)
+    public_key = key.public_key().public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+    )
+    key_id = identity.key_id(public_key)
+    for usage in _algorithms.usages_of(word):
+        _algorithms.check_new(word, usage)
+        if usage in _algorithms.SIGNING:
+            signing_proof.verify(signing_proof.prove(key, key_id), public_key, key_id)
+        else:
+            challenge, expected = possession.make_challenge(public_key, key_id)
+            assert possession.answer_challenge(key, key_id, challenge) == expected
+
+
+@pytest.mark.parametrize(("usage", "missing"), [("signature", "signature_scheme"), ("key_agreement", "challenge")])
+def test_a_row_without_a_proof_generates_no_key(usage: str, missing: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    incomplete = dataclasses.replace(_algorithms.BY_WORD["ec-p256"], **{missing: ""})
+    monkeypatch.setitem(_algorithms.BY_WORD, "ec-p256", incomplete)
+    with pytest.raises(_errors.AlgorithmError, match="no proof of possession"):
+        generate.generate([("ec-p256", usage)])
+
+
+def test_a_signing_type_that_cannot_sign_statements_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+    unimplemented = dataclasses.replace(_algorithms.BY_WORD["ed448"], signature_scheme="unimplemented")
+    monkeypatch.setattr(_algorithms, "_PLAIN", (unimplemented,))
+    with pytest.raises(_errors.PossessionNotProven):
+        generate.generate([("ed448", "signature")])
+    with pytest.raises(_errors.PossessionNotProven):
+        signing_proof.prove(generate_key("ed448"), "0" * 64)
+
+
+def test_existing_keys_without_a_signing_usage_have_no_signing_proof() -> None:
+    for key in (generate_key("x25519"), generate_key("ec-secp256k1"), dsa.generate_private_key(1024)):
+        assert signing_proof.prove(key, "0" * 64) is None
+        with pytest.raises(_errors.PossessionNotProven):
+            signing_proof.require_proof(key, "0" * 64)
+
+
+def test_a_curve_without_a_row_verifies_but_has_no_usage(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delitem(_algorithms._BY_CURVE_NAME, "secp384r1")
+    row = _algorithms.find_by_key(generate_key("ec-p384"), "Private")
+    assert row.signature_scheme == _algorithms.ECDSA
+    assert not row.usages
+    assert not row.for_agents
+
+
+def test_the_types_of_agents_keys_are_those_of_the_stored_formats() -> None:
+    words = {word for word, row in _algorithms.BY_WORD.items() if row.for_agents}
+    assert words == {"ec-p256", "ec-p384", "ec-p521", "ed25519", "ed448"}
+
+
+def test_the_table_does_not_import_cryptography() -> None:
+    code = (
+        f"import sys; sys.path = {sys.path!r}; import {_algorithms.__name__}; sys.exit('cryptography' in sys.modules)"
+    )
+    subprocess.run([sys.executable, "-c", code], check=True)

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import base64
+import dataclasses
 import hashlib
 import hmac
 import json
@@ -21,6 +22,7 @@ from cryptography.hazmat.primitives.asymmetric import padding
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 
@@ -211,3 +213,18 @@ def test_wrong_answers(answer: object, holders: dict[str, Holder]) -> None:
     for wrong in (answer, expected.upper(), expected + "0"):
         with pytest.raises(PossessionNotProven):
             possession.check_answer(expected, wrong)
+
+
+@pytest.mark.parametrize("name", ("ec-p256", "x25519"))
+@pytest.mark.parametrize("challenge_type", ("", "unimplemented"))
+def test_a_row_without_a_known_challenge_fails(
+    name: str, challenge_type: str, holders: dict[str, Holder], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    holder = holders[name]
+    challenge, _expected = possession.make_challenge(holder.public_key, holder.key_id)
+    incomplete = dataclasses.replace(_algorithms.BY_WORD[name], challenge=challenge_type)
+    monkeypatch.setitem(_algorithms.BY_WORD, name, incomplete)
+    with pytest.raises(PossessionNotProven):
+        possession.make_challenge(holder.public_key, holder.key_id)
+    with pytest.raises(PossessionNotProven):
+        possession.answer_challenge(holder.private_key, holder.key_id, challenge)
