@@ -9,29 +9,48 @@ from __future__ import annotations
 import importlib
 import os
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     Letter,
     LetterAnswer,
     hash_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    HostFailed,
+    HostReply,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from keyops_agent.dialogue import UnlockedKeyOptions
 from keyops_agent.directory import AgentDirectory, fill_defaults, read_yaml
 from keyops_agent.questions import Question
 
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
+
+
+class AgentOptions(UnlockedKeyOptions):
+    """The options that are the same for every module that answers a letter."""
+
+    allow_file: bool
+
+
+class _ProblemRow(TypedDict, total=False):
+    """The members with which the modules' rows report problems."""
+
+    problem: str | None
+    problems: list[str]
 
 
 def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
@@ -61,28 +80,30 @@ def open_server(path: Path) -> Vault:
     return open_vault(fill_defaults(spec, {**options, **files}), make=False)
 
 
-def carry_out(vault: Vault, question: Question, options: dict, on_rows: Callable[[int], None]) -> dict:
+def carry_out(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
     """The module's result; ``on_rows`` is told how many shares each call has handled."""
     entry = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
     flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
     params = {**options, **question.options}
 
-    def call(step: str | None, relay: object = None, predicting: bool = False) -> HostReply:
+    def call(
+        step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
+    ) -> AnyHostReply:
         try:
-            done = flow.run(HostTask(params, predicting, step, relay))
+            done = flow.run(HostTask({**params, **option_overrides}, predicting, step, relay))
         except KeyopsError as error:
             raise HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__}) from error
         on_rows(len(done.results))
         raw = {**done.extra, "changed": done.changed, "results": done.results, "warnings": done.warnings}
         return HostReply(done.changed, done.results, done.relay, raw)
 
-    actor = f"{params['agent']}@{socket.gethostname()}"
+    actor = f"{options['agent']}@{socket.gethostname()}"
     return entry.run(ControllerTask(params, vault, False, "localhost", actor, call, transport="local"))
 
 
-def explain_failure(result: dict) -> str:
+def explain_failure(result: TaskResult) -> str:
     """What a step has left undone; empty if nothing."""
-    rows = result.get("results", ())
+    rows: Sequence[_ProblemRow] = result.get("results", ())
     if result.get("failed"):
         problems = [text for row in rows for text in (row.get("problem"), *row.get("problems", ())) if text]
         return f"{len(problems)} share(s), such as: {problems[0]}" if problems else str(result["msg"])
@@ -91,7 +112,9 @@ def explain_failure(result: dict) -> str:
     return "; ".join(result.get("unreleased", ()))
 
 
-def sign_answer(own: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: dict) -> bytes:
+def sign_answer(
+    own: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: Mapping[str, bytes]
+) -> bytes:
     """The envelope of the answer."""
     text = names.show(" ".join(reason.split()))[:500].strip()
     now = times.write_time(times.now())

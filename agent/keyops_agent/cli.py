@@ -11,7 +11,7 @@ import re
 import resource
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TypedDict
 
 import click
 
@@ -58,6 +58,13 @@ _days_option = click.option(
 )
 
 
+class _AnswerOptions(TypedDict):
+    """The options of the command ``answer`` that determine the reply."""
+
+    decline: str | None
+    allow_file: bool
+
+
 class _Commands(click.Group):
     def invoke(self, ctx: click.Context) -> object:
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -95,14 +102,20 @@ def _choose_directory(chosen: Path | None) -> AgentDirectory:
 @click.option("--output", type=_PATH, help="Directory for the reply. [default: that of the letter]")
 @_vault_option
 def answer(
-    letter: tuple[str, ...], chosen: Path | None, output: Path | None, login: Path | None, **wishes: Any
+    letter: tuple[str, ...],
+    chosen: Path | None,
+    output: Path | None,
+    login: Path | None,
+    decline: str | None,
+    allow_file: bool,
 ) -> None:
     """Answer a letter: its file, or the files of all its parts.
 
     Without LETTER, list the letters on the vault server; LETTER is then an ID from that list.
     """
-    if wishes["decline"] is not None:
-        check_reason(wishes["decline"].strip())
+    if decline is not None:
+        check_reason(decline.strip())
+    wishes = _AnswerOptions(decline=decline, allow_file=allow_file)
     if not letter or _is_letter_id(letter[0]):
         own = _choose_directory(chosen)
         with answering.open_server(login or own.path / "vault.yml") as vault:
@@ -180,7 +193,7 @@ def _find_letter(own: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
     raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
 
 
-def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, wishes: dict) -> str:
+def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, wishes: _AnswerOptions) -> str:
     signed: dict[str, bytes] = {}
     letter, vault = answering.read_letter(files, signed)
     own = _find_addressee(directories, letter)
@@ -196,7 +209,9 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
     return failure
 
 
-def _answer_on_server(own: AgentDirectory, vault: Vault, wanted: str, login: Path | None, wishes: dict) -> str:
+def _answer_on_server(
+    own: AgentDirectory, vault: Vault, wanted: str, login: Path | None, wishes: _AnswerOptions
+) -> str:
     if not wanted and wishes["decline"] is None:
         waiting = _list_waiting(own, vault)
         say(*(f"{sent.letter_id[:12]}  {mailbox.write_line(sent.describe())}" for sent in waiting))
@@ -235,7 +250,8 @@ def _converse(
             say("To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON")
         for caller, digest in question.codes:
             dialogue.require_code(caller, digest)
-        options = {**dialogue.unlock(own, ring), "agent": letter.to.name, "allow_file": allow_file}
+        options = answering.AgentOptions(**dialogue.unlock(own, ring), allow_file=allow_file)
+        options["agent"] = letter.to.name
         try:
             with dialogue.counting() as count:
                 result = answering.carry_out(vault, question, options, count)
@@ -270,7 +286,14 @@ def _converse(
     help="For example: encryption ec-p256.",
 )
 @click.option("--accept-finding", "findings", multiple=True, help="A weakness of the card that you accept.")
-def enrol(name: str, chosen: Path | None, days: int, keys: tuple, algorithms: tuple, findings: tuple) -> None:
+def enrol(
+    name: str,
+    chosen: Path | None,
+    days: int,
+    keys: tuple[tuple[str, str], ...],
+    algorithms: tuple[tuple[str, str], ...],
+    findings: tuple[str, ...],
+) -> None:
     """Generate your keys, and the public file for the officer. Existing keys are kept."""
     from keyops_agent import enrolment  # not at the top: answering loads none of it
 
@@ -292,7 +315,7 @@ def enrol(name: str, chosen: Path | None, days: int, keys: tuple, algorithms: tu
         defaults = {kind: noted.get(f"{kind}_algorithm", default) for kind, default in _ALGORITHMS.items()}
         enrolment.generate_keys(own, options, defaults | dict(algorithms), findings)
     with KeyRing() as ring:
-        enrolment.certify(own, {**options, "key_ring": ring}, days)
+        enrolment.certify(own, dialogue.UnlockedKeyOptions(**options, key_ring=ring), days)
     say(f"Send to the officer: {enrolment.write_public_file(own)}", "Keep the other files secret, and back them up.")
     _say_code(own)
 

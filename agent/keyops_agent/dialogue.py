@@ -29,12 +29,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from keyops_agent.directory import AgentDirectory, needs_pin
 
 _TRIES = 3
 _SHORTEST = 8
 _LONGEST_LINE = 1000
 _FORGOTTEN = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
+
+
+class UnlockedKeyOptions(AgentKeyOptions):
+    """The options for the agent's keys, and the ring that keeps the keys loaded between calls."""
+
+    key_ring: KeyRing
 
 
 def say(*lines: str) -> None:
@@ -133,12 +140,12 @@ def ask_right_passphrase(own: AgentDirectory) -> str | None:
     raise WrongPassphrase(_FORGOTTEN)
 
 
-def unlock(own: AgentDirectory, ring: KeyRing) -> dict:
+def unlock(own: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
     """The options for the agent's keys, with the signing key and all keys on a card open in the ring."""
     pin = ask_pin(own)
     first = [f"{kind}_key" for kind, key in own.keys.items() if kind == "signing" or key not in own.key_files]
     for _try in range(_TRIES):
-        options = {**own.make_key_options(ask_passphrase(own), pin), "key_ring": ring}
+        options = UnlockedKeyOptions(**own.make_key_options(ask_passphrase(own), pin), key_ring=ring)
         try:
             with personal_keys.opened(options, first):
                 return options

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any, cast
 
 import yaml
 
@@ -17,6 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 
 #: The keys by their names in options, and the stems of their files.
@@ -51,16 +54,16 @@ class AgentDirectory:
         path = self.locate(kind, "pem")
         return agent_certificate.read_certificate(safe_files.read_file(path), path, None, loads_key=False)
 
-    def make_key_options(self, passphrase: str | None, pin: str | None) -> dict:
+    def make_key_options(self, passphrase: str | None, pin: str | None) -> AgentKeyOptions:
         """The options of the modules that use an agent's keys."""
-        options: dict = dict.fromkeys(_options.AGENT_KEYS)
+        options: dict[str, str | None] = dict.fromkeys(_options.AGENT_KEYS)
         for kind, key in self.keys.items():
             options[f"{kind}_key"] = key
             if needs_pin(key):
                 options[f"{kind}_key_pin"] = pin
             elif not reference.is_token(key):
                 options[f"{kind}_key_passphrase"] = passphrase
-        return {**options, "agent": self.name}
+        return cast(AgentKeyOptions, {**options, "agent": self.name})
 
 
 def needs_pin(key: str) -> bool:
@@ -87,7 +90,7 @@ def list_own(chosen: Path | None) -> list[AgentDirectory]:
     return [read(path) for path in found or [home]]
 
 
-def read_yaml(path: Path) -> dict:
+def read_yaml(path: Path) -> dict[str, Any]:
     """The mapping in a file; empty if there is no such file."""
     try:
         value = yaml.safe_load(path.read_bytes()) if path.exists() else {}
@@ -98,6 +101,6 @@ def read_yaml(path: Path) -> dict:
     return value
 
 
-def fill_defaults(spec: Mapping, values: Mapping) -> dict:
+def fill_defaults(spec: ArgumentSpec, values: Mapping[str, object]) -> dict[str, Any]:
     """Options with the defaults of an argument spec."""
     return {**{name: option.get("default") for name, option in spec.items()}, **values}

@@ -11,7 +11,7 @@ import shutil
 import textwrap
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import yaml
 from cryptography import x509
@@ -22,7 +22,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    agent_certificates as certificates_protocol,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    agent_post_quantum_key as post_quantum_protocol,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as csr_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as key_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     agent_certificates,
@@ -30,47 +41,110 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     csr,
     private_key,
 )
+from keyops_agent.dialogue import UnlockedKeyOptions
 from keyops_agent.directory import KINDS, AgentDirectory, fill_defaults
 
 
-def generate_keys(own: AgentDirectory, options: dict, algorithms: Mapping[str, str], findings: Sequence[str]) -> None:
+class _CertificateOptions(certificates_protocol.Options):
+    """The options of agent_certificates, with the keys that are already loaded."""
+
+    key_ring: KeyRing
+
+
+class _PostQuantumOptions(post_quantum_protocol.Options):
+    """The options of agent_post_quantum_key, with the keys that are already loaded."""
+
+    key_ring: KeyRing
+
+
+def generate_keys(
+    own: AgentDirectory, options: AgentKeyOptions, algorithms: Mapping[str, str], findings: Sequence[str]
+) -> None:
     """Generate the missing keys and their CSRs. Existing keys are kept."""
     safe_files.make_private_folder(str(own.path))
     csr_spec: Any = _options.REQUESTED_KEYS["keys"]["options"]
+    by_name: Mapping[str, Any] = options  # the option names depend on the kind of key
     keys = []
     requests = []
     for kind in (kind for kind in own.keys if kind != "post_quantum"):
         usage = "key_transport" if algorithms[kind].startswith("rsa") else "key_agreement"
-        secrets = {name: options[f"{kind}_key_{name}"] for name in ("passphrase", "pin")}
-        item = {"key": own.keys[kind], "usage": "signature" if kind == "signing" else usage, **secrets}
-        subject = {"subject": {"CN": f"{own.name} ({kind})"}}
-        path = own.locate(kind, "csr")
-        requests.append(fill_defaults(csr_spec, {**item, **subject, "path": path, "require_receipt": False}))
+        subject = {"CN": f"{own.name} ({kind})"}
+
+        item = cast(key_protocol.KeyItem, fill_defaults(_options.NEW_KEYS["keys"]["options"], {}))
+        item["key"] = own.keys[kind]
+        item["usage"] = "signature" if kind == "signing" else usage
+        item["algorithm"] = algorithms[kind]
+        item["passphrase"] = by_name[f"{kind}_key_passphrase"]
+        item["pin"] = by_name[f"{kind}_key_pin"]
         if reference.is_token(own.keys[kind]):
-            decrypting = {"archive": "never", "request": fill_defaults(_options.REQUESTED, subject)}
-            item.update({"accept_findings": list(findings)} if kind == "signing" else decrypting)
-        keys.append(fill_defaults(_options.NEW_KEYS["keys"]["options"], {**item, "algorithm": algorithms[kind]}))
-    for flow, items in ((private_key.run, keys), (csr.run, requests)):
-        flow(HostTask({"keys": items, "state_dir": str(own.path / "state")}))
+            if kind == "signing":
+                item["accept_findings"] = list(findings)
+            else:
+                content = cast(RequestOptions, fill_defaults(_options.REQUESTED, {}))
+                content["subject"] = subject
+                item["request"] = content
+                item["archive"] = "never"
+        keys.append(item)
+
+        request = cast(csr_protocol.KeyItem, fill_defaults(csr_spec, {}))
+        request["key"] = item["key"]
+        request["usage"] = item["usage"]
+        request["passphrase"] = item["passphrase"]
+        request["pin"] = item["pin"]
+        request["subject"] = subject
+        request["path"] = own.locate(kind, "csr")
+        request["require_receipt"] = False
+        requests.append(request)
+    state_dir = str(own.path / "state")
+    private_key.run(HostTask(key_protocol.Options(keys=keys, state_dir=state_dir, policy=None, recovery_groups=[])))
+    csr.run(HostTask(csr_protocol.Options(keys=requests, state_dir=state_dir, policy=None)))
     if len(own.key_files) < len(own.keys):
         noted = {f"keyops_agent_{kind}_key": own.keys.get(kind, "") for kind in KINDS}
         noted.update({f"keyops_agent_{kind}_algorithm": name for kind, name in algorithms.items()})
         safe_files.replace(safe_files.NewFile(str(own.path / "places.yml"), yaml.safe_dump(noted, width=1000).encode()))
 
 
-def certify(own: AgentDirectory, options: dict, days: int, ending: str = "pem") -> None:
+def certify(own: AgentDirectory, options: UnlockedKeyOptions, days: int, ending: str = "pem") -> None:
     """Issue the certificates that are missing, and generate a missing post-quantum key."""
-    params = {**options, "days": days}
-    for kind in own.keys:
-        params.update({f"{kind}_request": own.locate(kind, "csr"), f"{kind}_certificate": own.locate(kind, ending)})
-    agent_certificates.run(HostTask(params))
+    has_wrapping = "wrapping" in own.keys
+    certificate_options = _CertificateOptions(
+        signing_key=options["signing_key"],
+        signing_key_passphrase=options["signing_key_passphrase"],
+        signing_key_pin=options["signing_key_pin"],
+        signing_request=own.locate("signing", "csr"),
+        signing_certificate=own.locate("signing", ending),
+        encryption_key=options["encryption_key"],
+        encryption_key_passphrase=options["encryption_key_passphrase"],
+        encryption_key_pin=options["encryption_key_pin"],
+        encryption_request=own.locate("encryption", "csr"),
+        encryption_certificate=own.locate("encryption", ending),
+        wrapping_key=options["wrapping_key"],
+        wrapping_key_passphrase=options["wrapping_key_passphrase"],
+        wrapping_key_pin=options["wrapping_key_pin"],
+        wrapping_request=own.locate("wrapping", "csr") if has_wrapping else None,
+        wrapping_certificate=own.locate("wrapping", ending) if has_wrapping else None,
+        days=days,
+        key_ring=options["key_ring"],
+    )
+    agent_certificates.run(HostTask(certificate_options))
     if "post_quantum" in own.keys:
-        params.update(key=own.keys["post_quantum"], passphrase=options["post_quantum_key_passphrase"])
-        params.update(certificate=own.locate("post_quantum", ending), algorithm="ml-kem-768", required=True)
-        agent_post_quantum_key.run(HostTask(params))
+        post_quantum_options = _PostQuantumOptions(
+            key=own.keys["post_quantum"],
+            passphrase=options["post_quantum_key_passphrase"],
+            certificate=own.locate("post_quantum", ending),
+            algorithm="ml-kem-768",
+            required=True,
+            signing_key=options["signing_key"],
+            signing_key_passphrase=options["signing_key_passphrase"],
+            signing_key_pin=options["signing_key_pin"],
+            signing_certificate=own.locate("signing", ending),
+            days=days,
+            key_ring=options["key_ring"],
+        )
+        agent_post_quantum_key.run(HostTask(post_quantum_options))
 
 
-def renew(own: AgentDirectory, options: dict, days: int) -> None:
+def renew(own: AgentDirectory, options: UnlockedKeyOptions, days: int) -> None:
     """Issue new certificates for the same keys. The old ones are kept as ``*.pem.old``."""
     signing = x509.load_der_x509_certificate(own.read_certificate("signing"))
     if signing.issuer != signing.subject:
@@ -93,7 +167,7 @@ def write_public_file(own: AgentDirectory) -> Path:
     return own.path / "agent.yml"
 
 
-def check_keys(own: AgentDirectory, options: dict) -> None:
+def check_keys(own: AgentDirectory, options: AgentKeyOptions) -> None:
     """Raise KeyopsError unless each key works, and is that of its certificate."""
     with keys_of_agent.opened(options) as keys:
         if (keys.agent_id, keys.signer_id) != own.ids:

@@ -12,10 +12,9 @@ Nothing is cut here: every list is a complete Listing, and ``listings`` decides 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze, spoken_code, times
@@ -23,12 +22,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import read_successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    agent_proof,
+    share_handover,
+    share_repair,
+    share_takeover,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
     RETIRE_REVISION,
     SHARE_PURPOSES,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
@@ -62,7 +69,7 @@ class Question:
     """``options`` are for ``module``, which does the step; ``codes`` has whom to ask, and the digest to expect."""
 
     module: str
-    options: dict
+    options: Mapping[str, object]
     lines: Sequence[Line]
     codes: Sequence[tuple[str, str]] = ()
 
@@ -166,7 +173,7 @@ def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
         "The officer asks you to prove that your keys still work.",
         "This machine draws a sample of your shares, decrypts it, and signs the count. No share leaves it.",
     ]
-    return Question("agent_proof", {"sample": 20}, lines)
+    return Question("agent_proof", agent_proof.SampleOptions(sample=20), lines)
 
 
 class _Concerned:
@@ -197,7 +204,7 @@ class _Concerned:
         return self._agents[agent_id]
 
 
-def _confirm(people: Iterable[Any], own_id: str) -> list[tuple[str, str]]:
+def _confirm(people: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
     others = (each for each in people if each.agent_id != own_id)
     return [
         (one.name, spoken_code.hash_agent(one.agent_id, key_id_of_certificate(one.signing_certificate)))
@@ -205,7 +212,7 @@ def _confirm(people: Iterable[Any], own_id: str) -> list[tuple[str, str]]:
     ]
 
 
-def _warn(agent: Any, own_id: str) -> str:
+def _warn(agent: RecordedAgent | Successor, own_id: str) -> str:
     machine = "THIS machine" if agent.agent_id == own_id else f"{agent.name}'s machine"
     return f"WARNING: during its step, {machine} has enough shares to decrypt every one of these keys."
 
@@ -220,26 +227,41 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
     if step.name == "take_over":
         lines = [f"The officer asks you to take over the shares of {old.name}.", *concerned.lines]
         lines.append("This machine verifies each share. You are then an agent of these keys.")
-        return Question("share_takeover", {"predecessor": old_id, "group": None}, lines)
+        return Question("share_takeover", share_takeover.SourceOptions(predecessor=old_id, group=None), lines)
     if step.name == "hand_over":
         lines = [f"The officer asks you to hand your shares over to {new.name}.", *concerned.lines]
         lines.append(
             f"{new.name} can then approve in your place. Keep your keys until the officer says it is complete."
         )
-        return Question("share_handover", {"successor": option}, lines, _confirm([new], own_id))
+        return Question(
+            "share_handover", share_handover.SuccessorOptions(successor=option), lines, _confirm([new], own_id)
+        )
     recipient = concerned.find(step.recipient_id)
     lines = [f"The officer says that {old.name} is lost, and asks to restore their shares for {new.name}."]
     lines += [*concerned.lines, _warn(recipient, own_id)]
-    options = {"lost": old_id, "successor": option, "recipient": recipient.agent_id, "new_group": None}
-    return Question(
-        "share_repair", {**options, "old_group_id": step.old_group_id}, lines, _confirm([recipient, new], own_id)
+    options = share_repair.LetterOptions(
+        lost=old_id,
+        successor=option,
+        recipient=recipient.agent_id,
+        new_group=None,
+        prover=None,
+        minimum_threshold=1,
+        old_group_id=step.old_group_id,
     )
+    return Question("share_repair", options, lines, _confirm([recipient, new], own_id))
 
 
 def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
-    group = {"name": step.group, "threshold": step.threshold, "agents": [one.as_option() for one in step.new_agents]}
-    options: dict = {"new_group": group, "prover": step.prover, "lost": None, "successor": None, "minimum_threshold": 1}
-    new = change_options.read_new_group(options)[0]
+    group = GroupOption(
+        name=step.group,
+        threshold=step.threshold,
+        agents=[one.as_option() for one in step.new_agents],
+        lost=None,
+        successors=None,
+        recipient=None,
+        prover=None,
+    )
+    new = change_options.read_new_group(group, step.prover, minimum_threshold=1)[0]
     concerned = _Concerned(vault, "", step.group)
     recipient = concerned.find(step.recipient_id)
     codes = [("the officer", new.agent_id)]
@@ -253,9 +275,17 @@ def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
     ]
     if step.name == "reshare":
         codes += _confirm(new.agents if recipient.agent_id == own_id else [recipient], own_id)
-        options.update(recipient=recipient.agent_id, old_group_id=step.old_group_id)
-        return Question("share_repair", options, lines, codes)
-    options = {"group": new.name, "predecessor": None, "confirmed_group": new}
+        repair_options = share_repair.LetterOptions(
+            lost=None,
+            successor=None,
+            recipient=recipient.agent_id,
+            new_group=group,
+            prover=step.prover,
+            minimum_threshold=1,
+            old_group_id=step.old_group_id,
+        )
+        return Question("share_repair", repair_options, lines, codes)
+    options = share_takeover.LetterOptions(group=new.name, predecessor=None, confirmed_group=new)
     return Question("share_takeover", options, lines, [*codes, *_confirm([new.prover], own_id)])
 
 

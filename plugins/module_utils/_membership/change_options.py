@@ -12,11 +12,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryGroupError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_repair import ChangeOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 
-def read(params: dict) -> tuple[Successor | NewGroup, dict[str, bytes]]:
+def read(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]:
     """Who takes the place; and by agent ID the DER ML-KEM certificates of those who have one.
 
     Raises:
@@ -30,43 +32,46 @@ def read(params: dict) -> tuple[Successor | NewGroup, dict[str, bytes]]:
         return successor, {successor.agent_id: layer} if layer else {}
     if params["lost"] is not None or params["successor"] is not None:
         raise OptionError("new_group: replaces the whole group; leave out lost and successor")
-    return read_new_group(params)
+    return read_new_group(params["new_group"], params["prover"], params["minimum_threshold"])
 
 
-def read_new_group(params: dict) -> tuple[NewGroup, dict[str, bytes]]:
+def read_new_group(
+    new_group: GroupOption, prover: str | None, minimum_threshold: int
+) -> tuple[NewGroup, dict[str, bytes]]:
     """As ``read``, from ``new_group``, ``prover`` and ``minimum_threshold``."""
     try:
-        (group,) = parse_groups([params["new_group"]], params["minimum_threshold"], None)
+        (group,) = parse_groups([new_group], minimum_threshold, None)
     except RecoveryGroupError as error:
         raise RecoveryGroupError(f"new_group: {error}") from error
-    prover_id = next((agent.agent_id for agent in group.agents if agent.name == params["prover"]), "")
+    prover_id = next((agent.agent_id for agent in group.agents if agent.name == prover), "")
     if not prover_id:
         names = ", ".join(agent.name for agent in group.agents)
-        raise OptionError(f"prover: must be an agent of new_group ({names}), not {params['prover']!r}")
-    options = {agent["name"]: agent for agent in params["new_group"]["agents"]}
+        raise OptionError(f"prover: must be an agent of new_group ({names}), not {prover!r}")
+    options = {agent["name"]: agent for agent in new_group["agents"]}
     layers = {agent.agent_id: read_layer_certificate(options[agent.name]) for agent in group.agents}
     new = make_new_group(group, prover_id, layers[prover_id])
     return new, {agent_id: layer for agent_id, layer in layers.items() if layer}
 
 
-def read_layer_certificate(option: dict) -> bytes:
+def read_layer_certificate(option: AgentOption) -> bytes:
     """DER of the successor's ML-KEM certificate; empty where there is none.
 
     Raises:
         OptionError: it is none, or does not fit.
         MissingLibrary: this machine does not know ML-KEM.
     """
-    if not option.get("post_quantum_certificate"):
+    certificate = option.get("post_quantum_certificate")
+    if not certificate:
         return b""
     # Not at the top: many agents have no such key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
 
     post_quantum_keys.import_library()
     where = "successor: post_quantum_certificate"
-    return post_quantum_layer.read_certificate(option["post_quantum_certificate"], where, None)
+    return post_quantum_layer.read_certificate(certificate, where, None)
 
 
-def read_successor(option: dict) -> Successor:
+def read_successor(option: AgentOption) -> Successor:
     """The agent of the option ``successor``, whose certificates must be suitable, but may have expired.
 
     Raises:

@@ -40,6 +40,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_takeover import (
+    Row,
+    TakeOverGroupReply,
+    TakeOverGroupRequest,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
@@ -135,13 +140,10 @@ class _Work:
                 yield handed_shares.open_handed(handed, self.keys, certificate)
 
 
-def run(relay: dict, known: Known, keys: release.AgentKeys, processes: int) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"predecessor_id", "handovers": [base64], "released": {agent ID: [base64]}, "statements": {agent ID:
-    [base64]}}``, the first being the group ID, and all handovers naming the same new group; out: ``{"takeovers":
-    [base64]}`` and what ``OutgoingShares.sign`` returns.
-    """
+def run(
+    relay: TakeOverGroupRequest, known: Known, keys: release.AgentKeys, processes: int
+) -> FlowResult[TakeOverGroupReply, Row]:
+    """See the module's docstring."""
     group_id = relay["predecessor_id"]
     envelopes = [canonical.decode(text) for text in relay["handovers"]]
     handovers = [(envelope, Handover.read_unverified(envelope)) for envelope in envelopes]
@@ -162,12 +164,18 @@ def run(relay: dict, known: Known, keys: release.AgentKeys, processes: int) -> F
     work = _Work(shares, new, known, released, statements, keys)
     outgoing = OutgoingShares(group_id, new)
     taken: dict[int, list[TakenShare]] = {}
-    results: list[dict] = []
+    results: list[Row] = []
     tasks = [(number, place) for number, (dummy, each) in enumerate(shares) for place in range(len(each))]
     for (number, place), outcome in zip(tasks, process_pool.work_in_order(work.take, tasks, processes)):
         handed = shares[number][1][place]
-        row = {"key_id": handed.key_id, "record": handed.record, "group": handed.group}
-        results.append({**row, "changed": outcome.taken is not None, "problem": outcome.problem})
+        row = Row(
+            key_id=handed.key_id,
+            record=handed.record,
+            group=handed.group,
+            changed=outcome.taken is not None,
+            problem=outcome.problem,
+        )
+        results.append(row)
         if outcome.taken:
             taken.setdefault(number, []).append(outcome.taken)
         if outcome.to_prover:
@@ -176,4 +184,5 @@ def run(relay: dict, known: Known, keys: release.AgentKeys, processes: int) -> F
         canonical.encode(takeover_statement.sign_takeover(keys.agent_id, group_id, each, keys.signing_key))
         for each in taken.values()
     ]
-    return FlowResult(bool(takeovers), results, relay={"takeovers": takeovers, **outgoing.sign(keys.signing_key)})
+    reply = TakeOverGroupReply(takeovers=takeovers, **outgoing.sign(keys.signing_key))
+    return FlowResult(bool(takeovers), results, relay=reply)

@@ -51,10 +51,10 @@ def make(old: Mapping[str, Share], own: Share, new: NewGroup, keys: release.Agen
     """
     secret = shares_combine.combine(own.threshold, [share.values for share in old.values()])
     values = shares_split.split(secret, new.threshold, len(new.agents))
-    common = {"threshold": new.threshold, "agents": len(new.agents)}
+    common = replace(own, threshold=new.threshold, agents=len(new.agents))
     digests = tuple(share_text.hash_values(lines) for lines in values)
     shares = [
-        replace(own, agent_id=agent.agent_id, values=lines, share_digests=digests, **common)  # type: ignore[arg-type]
+        replace(common, agent_id=agent.agent_id, values=lines, share_digests=digests)
         for agent, lines in zip(new.agents, values)
     ]
     if not own.wrapped:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import OutgoingStatements
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import handover_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
@@ -38,8 +39,8 @@ class OutgoingShares:
         """Give a share to somebody who works with it, and does not keep it."""
         self._released.setdefault(agent_id, []).append(share)
 
-    def sign(self, signing_key: Any) -> dict[str, dict[str, list[str]]]:
-        """``{"handovers": {agent ID: [base64]}, "releases": {agent ID: [base64]}}``, with a cryptography key object."""
+    def sign(self, signing_key: Any) -> OutgoingStatements:
+        """Sign the statements with a cryptography private key object."""
         return {
             "handovers": {to: self._sign(items, signing_key, "") for to, items in self._handed.items()},
             "releases": {to: self._sign(items, signing_key, to) for to, items in self._released.items()},

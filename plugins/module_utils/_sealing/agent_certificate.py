@@ -15,6 +15,7 @@ import datetime
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
@@ -26,7 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import c
 try:
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 except ImportError as error:
     note_missing_library(error)
 
@@ -127,12 +127,10 @@ def check_wraps(certificate: bytes, option: str) -> None:
 def check_signs(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate's key can sign statements (dsse.py), and its key usage allows it."""
     key = public_keys.load_of_certificate(certificate)
-    if isinstance(key, rsa.RSAPublicKey):
-        fits = key.key_size >= cms_parts.MINIMUM_RSA_BITS
-    elif isinstance(key, ec.EllipticCurvePublicKey):
-        fits = key.curve.name in cms_parts.CURVES
-    else:
-        fits = isinstance(key, (ed25519.Ed25519PublicKey, ed448.Ed448PublicKey))
+    algorithm = _algorithms.find_by_key(key, "Public")
+    fits = algorithm is not None and algorithm.for_agents and bool(algorithm.signature_scheme)
+    if algorithm is _algorithms.RSA and key.key_size < cms_parts.MINIMUM_RSA_BITS:
+        fits = False
     if not fits:
         raise OptionError(
             f"{option}: its key cannot sign statements; use RSA of at least 2048 bits, P-256, P-384, P-521, Ed25519 or "

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, public_keys
@@ -31,7 +32,7 @@ NONCE_SIZE = 12
 TAG_SIZE = 16
 KEK_ID_SIZE = 16
 MINIMUM_RSA_BITS = 2048
-CURVES = ("secp256r1", "secp384r1", "secp521r1")
+CURVES = tuple(curve.library.lower() for curve in _algorithms.CURVES.values() if curve.for_agents)
 
 
 def _encode_sequence(*parts: bytes) -> bytes:

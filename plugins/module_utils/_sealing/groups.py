@@ -15,7 +15,8 @@ A wrong group is found out years later, when the key is gone. So before anything
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -24,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     check_encrypts,
@@ -35,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 
 
 def parse_groups(
-    options: list[dict], minimum_threshold: int, now: datetime.datetime | None
+    options: Sequence[GroupOption] | None, minimum_threshold: int, now: datetime.datetime | None
 ) -> tuple[RecoveryGroup, ...]:
     """The recovery groups of the option.
 
@@ -59,7 +61,7 @@ def parse_groups(
     return groups
 
 
-def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime | None) -> RecoveryGroup:
+def _read_group(option: GroupOption, minimum_threshold: int, now: datetime.datetime | None) -> RecoveryGroup:
     where = f"recovery_groups: group {option['name'][:200]!r}"
     try:
         names.check_name(option["name"], f"{where}: its name")
@@ -72,14 +74,14 @@ def _read_group(option: dict, minimum_threshold: int, now: datetime.datetime | N
     return RecoveryGroup(option["name"], option["threshold"], agents)
 
 
-def list_lost_names(option: Mapping) -> frozenset[str]:
+def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
     """Return the names in a group's ``lost``, those of former agents included."""
     given = option.get("lost") or ()
     names = given if isinstance(given, (list, tuple)) else str(given).split(",")
     return frozenset(str(name).strip() for name in names)
 
 
-def read_lost(option: Mapping) -> frozenset[str]:
+def read_lost(option: Mapping[str, Any]) -> frozenset[str]:
     """The agents of a group who are in its ``lost``. A name that is also in ``successors`` is a predecessor's.
 
     Raises:
@@ -98,7 +100,7 @@ def read_lost(option: Mapping) -> frozenset[str]:
     return lost
 
 
-def require_quorum(options: list[dict]) -> None:
+def require_quorum(options: Sequence[GroupOption]) -> None:
     """Raise RecoveryGroupError if so many agents are lost that no group could recover a new key."""
     if all(len(option["agents"]) - len(read_lost(option)) < option["threshold"] for option in options):
         raise RecoveryGroupError(
@@ -124,7 +126,7 @@ def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: in
         )
 
 
-def read_agent(where: str, option: dict, now: datetime.datetime | None) -> RecoveryAgent:
+def read_agent(where: str, option: AgentOption, now: datetime.datetime | None) -> RecoveryAgent:
     """One agent of the option.
 
     Raises:
@@ -148,7 +150,7 @@ def read_agent(where: str, option: dict, now: datetime.datetime | None) -> Recov
     )
 
 
-def _read_wrapping(where: str, option: dict, now: datetime.datetime | None) -> bytes:
+def _read_wrapping(where: str, option: AgentOption, now: datetime.datetime | None) -> bytes:
     """The DER wrapping certificate, or nothing."""
     pem = option.get("wrapping_certificate")
     where = f"{where}: wrapping_certificate"

@@ -18,7 +18,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, usages_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -47,7 +47,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 )
 
 if TYPE_CHECKING:  # hosts whose keys are in files load nothing of tokens
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import TokenKey
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import TokenKey, WrappedKey
+
+
+class _KeyMembers(TypedDict):
+    """The members that all shares of a sealed key have in common."""
+
+    key_id: str
+    key_owner: str
+    usage: str
+    sealed_key: str
+
+
+class _GroupMembers(_KeyMembers):
+    """The members that all shares of one group have in common."""
+
+    group: str
+    threshold: int
+    agents: int
+    kek_id: str
+    share_digests: tuple[str, ...]
 
 
 def seal(private_key: PrivateKey, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
@@ -85,7 +104,7 @@ def _seal(
     usage: str,
     key_owner: str,
     groups: tuple[RecoveryGroup, ...],
-    wrapped: Mapping[tuple[str, str], Any] | None = None,
+    wrapped: Mapping[tuple[str, str], WrappedKey] | None = None,
 ) -> SealedKey:
     # 2. Identifiers in ascending order: DER sorts the recipients by them, so they come in the order of the groups.
     kek_ids = sorted(os.urandom(cms_parts.KEK_ID_SIZE).hex() for _group in groups)
@@ -95,7 +114,7 @@ def _seal(
     message = cms_seal.seal_with_keks(content, keks, content_type)
     digest = canonical.hash_bytes(message)
     # 4.
-    about = {"key_id": key_id, "key_owner": key_owner, "usage": usage, "sealed_key": digest}
+    about = _KeyMembers(key_id=key_id, key_owner=key_owner, usage=usage, sealed_key=digest)
     sealed_groups = tuple(_seal_group(group, *kek, about, wrapped or {}) for group, kek in zip(groups, keks))
     return SealedKey(key_id, key_owner, usage, digest, sealed_groups, message)
 
@@ -126,9 +145,11 @@ def _check_options(key_owner: str, groups: tuple[RecoveryGroup, ...]) -> None:
         raise OptionError(str(error)) from error
 
 
-def _seal_group(group: RecoveryGroup, kek_id: str, kek: bytes, about: dict, wrapped: Mapping) -> SealedGroup:
+def _seal_group(
+    group: RecoveryGroup, kek_id: str, kek: bytes, about: _KeyMembers, wrapped: Mapping[tuple[str, str], WrappedKey]
+) -> SealedGroup:
     values = shares_split.split(kek, group.threshold, len(group.agents))
-    common = {
+    common: _GroupMembers = {
         **about,
         "group": group.name,
         "threshold": group.threshold,
@@ -137,13 +158,15 @@ def _seal_group(group: RecoveryGroup, kek_id: str, kek: bytes, about: dict, wrap
         "share_digests": tuple(share_text.hash_values(lines) for lines in values),
     }
     shares = tuple(
-        _seal_share(agent, lines, {**common, "wrapped": wrapped.get((group.name, agent.agent_id))})
+        _seal_share(agent, lines, common, wrapped.get((group.name, agent.agent_id)))
         for agent, lines in zip(group.agents, values)
     )
     return SealedGroup(group.name, group.threshold, kek_id, shares)
 
 
-def _seal_share(agent: RecoveryAgent, values: tuple[str, ...], common: dict) -> SealedShare:
-    text = share_text.dump(Share(agent_id=agent.agent_id, values=values, **common))
+def _seal_share(
+    agent: RecoveryAgent, values: tuple[str, ...], common: _GroupMembers, wrapped: WrappedKey | None
+) -> SealedShare:
+    text = share_text.dump(Share(agent_id=agent.agent_id, values=values, wrapped=wrapped, **common))
     message = cms_seal.seal_to_certificate(text, agent.encryption_certificate)
     return SealedShare(agent, share_text.hash_values(values), message)

@@ -180,7 +180,7 @@ def _make_validating_codec(json_type: type, validate: Callable[[Any], object]) -
 
 
 def _make_list_codec(item: Codec) -> Codec:
-    def load(values: list) -> tuple:
+    def load(values: list[Any]) -> tuple[Any, ...]:
         if any(value.__class__ is not item.json_type for value in values):
             raise FormatError("an item of a list has the wrong type")
         return tuple(map(item.load, values))

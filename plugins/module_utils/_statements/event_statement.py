@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Annotated
+from typing import Annotated, Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
@@ -20,7 +20,7 @@ OUTCOMES = ("success", "refused", "failed", "alarm")
 ZEROS = "0" * 64
 
 
-def _load_keys(items: list) -> tuple[tuple[str, str], ...]:
+def _load_keys(items: list[Any]) -> tuple[tuple[str, str], ...]:
     for item in items:
         canonical.check_fields(item, {"key_id": str, "detail": str}, "event key")
     return tuple((item["key_id"] and check_digest(item["key_id"]), item["detail"]) for item in items)

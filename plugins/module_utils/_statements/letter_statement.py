@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
     Digest,
     DigestOrEmpty,
@@ -59,9 +60,15 @@ class Enrolment:
     wrapping_certificate: str = field(repr=False)
     post_quantum_certificate: str = field(repr=False)
 
-    def as_option(self) -> dict:
+    def as_option(self) -> AgentOption:
         """As an item of ``agents`` in a recovery group."""
-        return {name: value or None for name, value in vars(self).items()}
+        return AgentOption(
+            name=self.name,
+            encryption_certificate=self.encryption_certificate,
+            signing_certificate=self.signing_certificate,
+            wrapping_certificate=self.wrapping_certificate or None,
+            post_quantum_certificate=self.post_quantum_certificate or None,
+        )
 
 
 @dataclass(frozen=True)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
@@ -40,11 +41,27 @@ class SigningProof(Statement):
 
 
 def prove(private_key: Any, key_id: str) -> bytes | None:
-    """The signed statement, or None for a key that cannot sign statements (see dsse)."""
+    """Return the proof of an existing key, or None if its type has no signing usage (such as DSA or X25519).
+
+    Raises:
+        PossessionNotProven: The type has a signing usage, but cannot sign statements.
+    """
+    algorithm = _algorithms.find_by_key(private_key, "Private")
+    if algorithm is None or set(algorithm.usages).isdisjoint(_algorithms.SIGNING):
+        return None
+    return require_proof(private_key, key_id)
+
+
+def require_proof(private_key: Any, key_id: str) -> bytes:
+    """Return the proof of a key that must enter the signing register.
+
+    Raises:
+        PossessionNotProven: The key's type cannot sign statements (see dsse).
+    """
     try:
         return SigningProof(key_id).sign(private_key)
-    except OptionError:
-        return None
+    except OptionError as error:
+        raise PossessionNotProven(f"key {key_id}: there is no proof of possession for it: {error}") from error
 
 
 def verify(proof: bytes, public_key: bytes, key_id: str) -> None:

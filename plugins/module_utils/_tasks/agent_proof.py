@@ -9,32 +9,43 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
     FormatError,
-    KeyopsError,
+    OptionError,
     RecoveryError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent, personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_proof as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import proof_statement
 
 
-def run(task: HostTask) -> FlowResult:
-    """Open a sample of the agent's shares, and answer the challenge for its encryption key.
-
-    Relay in: ``{"challenges": {agent ID: challenge}, "keys": {key ID: {"records": [base64], "shares": {digest:
-    base64}}}}`` and that of the step ``fail``; out: ``{"agent_id", "answer", "proof": base64}``.
-    """
-    if task.step == "fail":
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """Run the requested step."""
+    if task.step == protocol.FAIL.name:
         return _sign_failure(task)
-    relay = task.relay
+    return _prove(task)
+
+
+def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof | protocol.MissingKey, protocol.Row]:
+    """Open a sample of the agent's shares, and answer the challenge for its encryption key."""
+    relay = task.read_relay(protocol.PROVE)
     with keys_of_agent.opened(task.params) as keys:
         if keys.agent_id not in relay["challenges"]:
             raise AgentUnknown(f"no record names the agent {keys.name!r} with this encryption key ({keys.agent_id})")
         answer = possession.answer_challenge(keys.encryption_key, keys.agent_id, relay["challenges"][keys.agent_id])
-        results = [row for key_id, relayed in relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
+        results: list[protocol.Row] = []
+        try:
+            for key_id, relayed in relay["keys"].items():
+                results += open_own_shares(key_id, relayed, keys)
+        except OptionError as error:
+            # The other keys are already loaded, so post_quantum_key is the only option that can be missing here.
+            if keys.load_post_quantum_key is not None:
+                raise
+            return FlowResult(False, [], relay=protocol.MissingKey(missing_key=str(error)))
         if keys.signer_id not in relay["signers"][keys.agent_id]:
             raise AgentUnknown(f"signing_key: the records name another signing key for the agent {keys.name!r}")
         failed = sum(row["problem"] is not None for row in results)
@@ -46,39 +57,36 @@ def run(task: HostTask) -> FlowResult:
             failed=failed,
         )
         envelope = proof.sign(keys.signing_key)
-    signed = {"agent_id": keys.agent_id, "answer": answer, "proof": canonical.encode(envelope)}
+    signed = protocol.SignedProof(agent_id=keys.agent_id, answer=answer, proof=canonical.encode(envelope))
     return FlowResult(True, results, relay=signed)
 
 
-def _sign_failure(task: HostTask) -> FlowResult:
-    """Sign a failed proof with the signing key alone, since another key cannot be used.
-
-    Relay in: ``{"signers": {agent ID: IDs of its signing keys}, "shares": number}``; out: ``{agent ID: base64}``.
-    """
+def _sign_failure(task: HostTask[protocol.Options]) -> FlowResult[dict[str, str], None]:
+    """Sign a failed proof with the signing key alone, since another key cannot be used."""
+    relay = task.read_relay(protocol.FAIL)
     signed = {}
     with personal_keys.opened(task.params, ["signing_key"]) as (signing_key,):
-        for agent_id, signer_ids in task.relay["signers"].items():
+        for agent_id, signer_ids in relay["signers"].items():
             if identity.key_id_of_private_key(signing_key) in signer_ids:
                 now = times.write_time(times.now())
-                proof = proof_statement.Proof(agent_id, now, task.relay["shares"], opened=0, failed=1)
+                proof = proof_statement.Proof(agent_id, now, relay["shares"], opened=0, failed=1)
                 signed[agent_id] = canonical.encode(proof.sign(signing_key))
     return FlowResult(bool(signed), [], relay=signed)
 
 
-def open_own_shares(key_id: str, relayed: dict, keys: release.AgentKeys) -> list[dict]:
+def open_own_shares(key_id: str, relayed: RecordsAndShares, keys: release.AgentKeys) -> list[protocol.Row]:
     """Decrypt the agent's shares in the relayed revisions, and return a row with any problem for each."""
     messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
     rows = []
     for text in relayed["records"]:
         revision = revisions.read(canonical.decode(text), key_id)
         for group, agent in release.places_of(revision, keys):
-            problem: KeyopsError | None = None
+            problem = None
             try:
                 share = release.open_share(revision, group, agent, messages, keys)
                 if share.wrapped:
                     wrapped_key_open.open_proven(share, keys.wrapping_key)
             except (RecoveryError, FormatError) as error:
-                problem = error
-            about = {"key_id": key_id, "record": revision.number, "group": group.name}
-            rows.append({**about, "problem": None if problem is None else str(problem)})
+                problem = str(error)
+            rows.append(protocol.Row(key_id=key_id, record=revision.number, group=group.name, problem=problem))
     return rows

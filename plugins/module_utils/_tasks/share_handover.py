@@ -14,23 +14,23 @@ import contextlib
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import (
     read_layer_certificate,
     read_successor,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import sign_handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"keys": {key ID: {"records": [base64], "shares": {digest: base64}}}}``; out: ``{"agent_id",
-    "handovers": [base64]}``. The step ``identify`` returns the agent ID alone.
-    """
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """See the module's docstring."""
     params = task.params
     successor = read_successor(params["successor"])
     layer_for = read_layer_certificate(params["successor"])
@@ -39,21 +39,34 @@ def run(task: HostTask) -> FlowResult:
             raise OptionError(
                 "successor: has the encryption key of this agent; name the successor, or use your earlier keys"
             )
-        if task.step == "identify":
-            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
-        handed = []
-        results = []
-        for key_id, relayed in task.relay["keys"].items():
-            messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
-            for text in relayed["records"]:
-                with contextlib.suppress(FormatError):  # key_archive_info reports such revisions
-                    revision = revisions.read(canonical.decode(text), key_id)
-                    shares, problems = handed_shares.seal_all(revision, messages, keys, successor, layer_for)
-                    handed += shares
-                    if shares or problems:
-                        row = {"key_id": key_id, "record": revision.number, "key_owner": revision.key_owner}
-                        named = {"groups": [share.group for share in shares], "problems": list(map(str, problems))}
-                        results.append({**row, **named, "changed": bool(shares)})
-        signed = sign_handover(keys.agent_id, successor, handed, keys.signing_key)
-    relay = {"agent_id": keys.agent_id, "handovers": [canonical.encode(envelope) for envelope in signed]}
-    return FlowResult(bool(handed), results, relay=relay)
+        if task.step == protocol.IDENTIFY.name:
+            return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
+        return _hand_over(task.read_relay(protocol.HAND_OVER), keys, successor, layer_for)
+
+
+def _hand_over(
+    request: SharesRequest, keys: release.AgentKeys, successor: Successor, layer_for: bytes
+) -> FlowResult[protocol.HandOverReply, protocol.Row]:
+    """Encrypt the agent's shares to the successor, and sign the handovers."""
+    handed = []
+    results = []
+    for key_id, relayed in request["keys"].items():
+        messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
+        for text in relayed["records"]:
+            with contextlib.suppress(FormatError):  # key_archive_info reports such revisions
+                revision = revisions.read(canonical.decode(text), key_id)
+                shares, problems = handed_shares.seal_all(revision, messages, keys, successor, layer_for)
+                handed += shares
+                if shares or problems:
+                    row = protocol.Row(
+                        key_id=key_id,
+                        record=revision.number,
+                        key_owner=revision.key_owner,
+                        groups=[share.group for share in shares],
+                        problems=list(map(str, problems)),
+                        changed=bool(shares),
+                    )
+                    results.append(row)
+    signed = sign_handover(keys.agent_id, successor, handed, keys.signing_key)
+    handovers = [canonical.encode(envelope) for envelope in signed]
+    return FlowResult(bool(handed), results, relay=protocol.HandOverReply(agent_id=keys.agent_id, handovers=handovers))

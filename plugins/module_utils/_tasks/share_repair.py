@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
     change_options,
@@ -38,6 +38,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
@@ -92,18 +95,18 @@ class _Work:
             self.outgoing.hand_over(agent.agent_id, sealed)
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"lost_id", "recipient_id", "keys": {key ID: {"records": [base64], "shares": {digest: base64}}},
-    "released": {agent ID: [base64]}}``, with the group ID of a new group as ``lost_id``; out: ``{"agent_id"}`` and what
-    ``OutgoingShares.sign`` returns. The step ``identify`` returns the agent ID alone.
-    """
-    if task.step == "identify":
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """See the module's docstring."""
+    if task.step == protocol.IDENTIFY.name:
         with keys_of_agent.opened(task.params) as keys:
-            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
-    relay = task.relay
-    lost_id = task.relay["lost_id"]
+            return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
+    return _process_shares(task)
+
+
+def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.RepairReply, protocol.Row]:
+    """Release the agent's shares to the recipient or, as the recipient, compute the successors' shares."""
+    relay = task.read_relay(protocol.REPAIR)
+    lost_id = relay["lost_id"]
     successor, layers = change_options.read(task.params)
     outgoing = OutgoingShares(lost_id, successor)
     results = []
@@ -115,19 +118,25 @@ def run(task: HostTask) -> FlowResult:
         work = _Work(successor, layers, relay["recipient_id"], keys, released, outgoing)
         for revision, messages in _read_all(relay["keys"]):
             for group, own in _find_places(revision, lost_id, work):
-                row = {"key_id": revision.key_id, "record": revision.number, "group": group.name}
                 problem = None
                 try:
                     work.share_out(revision, group, lost_id, release.open_share(revision, group, own, messages, keys))
                 except (RecoveryError, FormatError) as error:
                     problem = str(error)
-                row["key_owner"] = revision.key_owner
-                results.append({**row, "changed": problem is None, "problem": problem})
+                row = protocol.Row(
+                    key_id=revision.key_id,
+                    record=revision.number,
+                    group=group.name,
+                    key_owner=revision.key_owner,
+                    changed=problem is None,
+                    problem=problem,
+                )
+                results.append(row)
         signed = outgoing.sign(keys.signing_key)
-    return FlowResult(bool(outgoing), results, relay={"agent_id": keys.agent_id, **signed})
+    return FlowResult(bool(outgoing), results, relay=protocol.RepairReply(agent_id=keys.agent_id, **signed))
 
 
-def _read_all(relayed: dict) -> Iterator[tuple[Record, dict[str, bytes]]]:
+def _read_all(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record, dict[str, bytes]]]:
     for key_id, contents in relayed.items():
         messages = {digest: canonical.decode(text) for digest, text in contents["shares"].items()}
         for text in contents["records"]:

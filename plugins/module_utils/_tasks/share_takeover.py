@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SignatureInvalid,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
@@ -29,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
     new_share_takeover,
     successions,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_takeover as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
     HandedShare,
@@ -40,38 +42,46 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
     sign_takeover,
 )
 
-#: Options of the keys that open shares.
-_OPENING = ("encryption_key", "wrapping_key")
+
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """See the module's docstring."""
+    with keys_of_agent.opened(task.params) as keys:
+        if task.step == protocol.IDENTIFY.name:
+            return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
+        if task.step == protocol.TAKE_OVER_GROUP.name:
+            return _take_over_group(task, keys)
+        return _take_over(task.read_relay(protocol.TAKE_OVER), keys)
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
+def _take_over_group(
+    task: HostTask[protocol.Options], keys: release.AgentKeys
+) -> FlowResult[protocol.TakeOverGroupReply, protocol.Row]:
+    """Verify and sign for the agent's shares in a new group."""
+    relay = task.read_relay(protocol.TAKE_OVER_GROUP)
+    known = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
+    # A token is used by the one process that has logged in.
+    decryption_keys = (task.params["encryption_key"], task.params["wrapping_key"])
+    on_token = any(key and reference.is_token(key) for key in decryption_keys)
+    return new_share_takeover.run(relay, known, keys, 1 if on_token else process_pool.count_processes())
 
-    Relay in: ``{"predecessor_id", "handovers": [base64], "records": {key ID: [base64]}}``; out: ``{"takeovers":
-    [base64]}``, one for each handover of which something is taken. In the step ``identify``: ``{"agent_id"}``. In the
-    step ``take_over_group`` more (new_share_takeover.py).
-    """
-    params = task.params
-    relay = task.relay
-    with keys_of_agent.opened(params) as keys:
-        if task.step == "identify":
-            return FlowResult(False, [], relay={"agent_id": keys.agent_id})
-        known = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
-        if task.step == "take_over_group":
-            # A token is used by the one process that has logged in.
-            on_token = any(params[name] and reference.is_token(params[name]) for name in _OPENING)
-            return new_share_takeover.run(relay, known, keys, 1 if on_token else process_pool.count_processes())
-        signed = []
-        results = []
-        for text in relay["handovers"]:
-            envelope = canonical.decode(text)
-            taken, problems = _take(envelope, relay["predecessor_id"], known, keys)
-            results += [{**_make_row(share), "changed": True, "problem": None} for share in taken]
-            results += [{**_make_row(share), "changed": False, "problem": str(error)} for share, error in problems]
-            if taken:
-                shares = [TakenShare(*share.place, share.digest) for share in taken]
-                signed.append(sign_takeover(keys.agent_id, relay["predecessor_id"], shares, keys.signing_key))
-    return FlowResult(bool(signed), results, relay={"takeovers": [canonical.encode(envelope) for envelope in signed]})
+
+def _take_over(
+    relay: protocol.TakeOverRequest, keys: release.AgentKeys
+) -> FlowResult[protocol.TakeOverReply, protocol.Row]:
+    """Verify and sign for the shares of one predecessor."""
+    known = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
+    signed = []
+    results = []
+    for text in relay["handovers"]:
+        envelope = canonical.decode(text)
+        taken, problems = _take(envelope, relay["predecessor_id"], known, keys)
+        results += [_make_row(share, None) for share in taken]
+        results += [_make_row(share, str(error)) for share, error in problems]
+        if taken:
+            shares = [TakenShare(*share.place, share.digest) for share in taken]
+            signed.append(sign_takeover(keys.agent_id, relay["predecessor_id"], shares, keys.signing_key))
+    reply = protocol.TakeOverReply(takeovers=[canonical.encode(envelope) for envelope in signed])
+    return FlowResult(bool(signed), results, relay=reply)
 
 
 def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
@@ -123,5 +133,7 @@ def _check_self(successor: Successor, keys: release.AgentKeys) -> None:
         raise ShareMismatch(f"the handover is for the agent {successor.name!r} with other keys than these")
 
 
-def _make_row(share: HandedShare) -> dict:
-    return {"key_id": share.key_id, "record": share.record, "group": share.group}
+def _make_row(share: HandedShare, problem: str | None) -> protocol.Row:
+    return protocol.Row(
+        key_id=share.key_id, record=share.record, group=share.group, changed=problem is None, problem=problem
+    )

@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import OpenRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import CompletionOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
@@ -70,7 +72,7 @@ class Agenda:
     revision_retirements: list[RevisionRetirement] = field(default_factory=list)
     logged_alarms: dict[str, str] = field(default_factory=dict)
     plan: list[str] = field(default_factory=list)
-    completions: list[dict] = field(default_factory=list)
+    completions: list[CompletionOptions] = field(default_factory=list)
     old_shares: Retirement | None = None
     is_approved: bool = False
     codes: dict[str, str] = field(default_factory=dict)
@@ -141,7 +143,8 @@ class _Reader:
             self.agenda.incoming |= change.list_incoming()
             if change.is_next and not Rounds(self._vault, change, self._valid, self.agenda.wanted).ask_next():
                 group = None if change.leaving else change.difference.group.name
-                self.agenda.completions.append({"agent": change.leaving and change.leaving.name, "group": group})
+                agent = change.leaving.name if change.leaving else None
+                self.agenda.completions.append(CompletionOptions(agent=agent, group=group))
         resharing = (step for dummy, step in self.agenda.wanted if step.group)
         self.agenda.codes.update({step.subject_id: f"the new group {step.group}" for step in resharing})
         return bool(changes)
@@ -190,16 +193,18 @@ class _Reader:
                 f"Recovery request {row['id'][:8]} for {row['host']}",
                 f"recover -e keyops_host={row['host']} -e keyops_request_id={row['id']}",
             )
-        for row in (row for row in found.decisions if row["possible"] and row["purpose"] not in retirement.REASONS):
+        for decision in found.decisions:
+            if not decision["possible"] or decision["purpose"] in retirement.REASONS:
+                continue
             self._add_vote(
-                row,
+                decision,
                 "decide",
-                self._list_targets(row["id"]),
-                f"Decision {row['id'][:8]}",
-                f"decide -e keyops_purpose={row['purpose']} -e keyops_decision_id={row['id']}",
+                self._list_targets(decision["id"]),
+                f"Decision {decision['id'][:8]}",
+                f"decide -e keyops_purpose={decision['purpose']} -e keyops_decision_id={decision['id']}",
             )
 
-    def _add_vote(self, row: Mapping, step: str, key_ids: Sequence[str], what: str, playbook: str) -> None:
+    def _add_vote(self, row: OpenRow, step: str, key_ids: Sequence[str], what: str, playbook: str) -> None:
         state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
         self.agenda.plan.append(
             f"{what} {state}." if row["needed"] else f"{what} is approved. Run the playbook {playbook}"

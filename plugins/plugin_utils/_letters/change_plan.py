@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Enrolment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import could_agree
@@ -36,7 +37,7 @@ class DesiredGroup:
     """A group of the inventory, parsed and as it was written."""
 
     group: RecoveryGroup
-    option: Mapping = field(repr=False)
+    option: GroupOption = field(repr=False)
 
     @property
     def successors(self) -> dict[str, str | None]:
@@ -123,13 +124,13 @@ class AgentChange:
 
 def find_differences(desired: Mapping[str, DesiredGroup], present: Sound) -> list[Difference]:
     """Compare the revisions in use with the inventory. For groups that it lacks, see ``explain_unlisted``."""
-    found: dict[tuple, Difference] = {}
+    found: dict[tuple[str, int, tuple[tuple[str, str], ...]], Difference] = {}
     for key_id, revisions in present.items():
         groups = [item for item in handovers.list_groups({key_id: revisions}) if item[1].name in desired]
         current = {place for place, group in groups if desired[group.name].matches(group)}
         for place, group in (item for item in groups if item[0] not in current):
             members = sorted((agent.agent_id, agent.name) for agent in group.agents)
-            shape = (group.name, group.threshold, *members)
+            shape = (group.name, group.threshold, tuple(members))
             difference = found.setdefault(shape, Difference(desired[group.name], group))
             difference.places.add(place)
             difference.is_archived_again &= any(other[2] == group.name for other in current)

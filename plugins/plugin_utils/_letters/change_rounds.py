@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
@@ -121,13 +120,14 @@ class Rounds:
         places = set[Place]().union(*statements.values())
         more = [] if self._change.leaving else self._vault.list(f"approvals/succession/{self._old_id}/")
         if is_prover:
-            senders = [self._change.helpers[0], *self._change.difference.desired.group.agents]
+            senders: list[RecordedAgent | RecoveryAgent] = [self._change.helpers[0]]
+            senders += self._change.difference.desired.group.agents
             more += self._read(paths.replacement, agent.agent_id, senders).select(places)
         step = replace(self._step, name="take_over" if self._change.leaving else "take_new_shares")
         want(self._wanted, agent, step, (place[0] for place in places), [*statements, *more])
         return True
 
-    def _read(self, path_of: handovers.PathOf, to_id: str, senders: Iterable[Any]) -> _Sent:
+    def _read(self, path_of: handovers.PathOf, to_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]) -> _Sent:
         sent = _Sent()
         for agent_id, certificate in {(agent.agent_id, agent.signing_certificate) for agent in senders}:
             for path, envelope in thinned_series.walk(self._vault, path_of(to_id, agent_id, 1)[:-1]):

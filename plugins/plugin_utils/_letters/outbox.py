@@ -11,10 +11,10 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_agents import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
     FAILED,
@@ -41,14 +41,14 @@ class Outbox:
     directory: str | None
     check_mode: bool
 
-    def write(self, wanted: Wanted, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[dict[str, Any]], bool]:
+    def write(self, wanted: Wanted, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
         """Return a row for each open letter, and whether any letter is new or withdrawn.
 
         An unanswered letter stays as it is: new keys join the next round.
         """
         files = self._list_files()
         earlier = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(self.vault)}
-        rows = {}
+        rows: dict[str, Row] = {}
         for (to, step), scope in sorted(wanted.items(), key=lambda item: item[0][0].name):
             sent = earlier.get((to, step))
             own = files.get(sent.letter_id[:12], []) if sent else []
@@ -91,7 +91,7 @@ class Outbox:
                 files.setdefault(match[1], []).append(str(path))
         return files
 
-    def describe(self, letters: Sequence[dict[str, Any]], codes: Mapping[str, str]) -> list[str]:
+    def describe(self, letters: Sequence[Row], codes: Mapping[str, str]) -> list[str]:
         """Return the lines that tell the officer what to send, and which codes to give by telephone."""
         lines = []
         for row in letters:

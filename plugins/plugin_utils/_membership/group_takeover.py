@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_takeover import AwaitedAgents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
@@ -22,7 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.hando
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def find_awaited(vault: Vault, own_id: str, groups: Iterable[NewGroup], places: set[Place], old_ids: set[str]) -> dict:
+def find_awaited(
+    vault: Vault, own_id: str, groups: Iterable[NewGroup], places: set[Place], old_ids: set[str]
+) -> AwaitedAgents:
     """Names of the other agents of the newest group whose takeover is missing; and a warning for the prover, if any."""
     pairs = {(new.agent_id, agent_id) for new in groups for agent_id in old_ids}
     said = current_revisions.read_statements(vault, pairs)

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import OutgoingStatements
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
     HandedShare,
@@ -78,7 +79,7 @@ def _name_series(path_of: PathOf, to_id: str, agent_id: str) -> str:
     return path_of(to_id, agent_id, 1)[:-1]
 
 
-def add_outgoing(vault: Vault, agent_id: str, relay: Mapping[str, Mapping[str, Sequence[str]]], last_id: str) -> None:
+def add_outgoing(vault: Vault, agent_id: str, relay: OutgoingStatements, last_id: str) -> None:
     """Store what this agent has signed for others, as ``OutgoingShares.sign`` returned it.
 
     Args:

@@ -15,6 +15,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
@@ -28,7 +29,7 @@ _MERGE = (
 )
 
 
-def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Mapping]) -> str:
+def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Row]) -> str:
     """What is missing before a new group takes the place of an old one.
 
     Args:
@@ -52,7 +53,7 @@ def explain_agent(
     name: str,
     leaving: Collection[str],
     successor_ids: Collection[str],
-    missing: Iterable[Mapping],
+    missing: Iterable[Row],
 ) -> str:
     """What is missing before a successor takes the place of an agent.
 

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
 
@@ -49,12 +50,12 @@ def make_agent(
     )
 
 
-def plan(sound: Sound, present: Sound, change: Change) -> tuple[list[dict], list[Record], dict[str, bytes]]:
+def plan(sound: Sound, present: Sound, change: Change) -> tuple[list[Row], list[Record], dict[str, bytes]]:
     """A row for each revision that is concerned and not done yet; the new revisions; and their shares by path."""
     known = {
         key_id: [_list_shares(revision.sealed_key, revision.groups) for revision in sound[key_id]] for key_id in present
     }
-    rows: list[dict] = []
+    rows: list[Row] = []
     new: list[Record] = []
     objects: dict[str, bytes] = {}
     for key_id in present:
@@ -77,7 +78,7 @@ def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
     return [sealed_key, *(f"{agent.agent_id}/{agent.share}" for group in groups for agent in group.agents)]
 
 
-def _make_row(revision: Record, is_new: bool) -> dict:
+def _make_row(revision: Record, is_new: bool) -> Row:
     return {
         "key_id": revision.key_id,
         "record": revision.number,

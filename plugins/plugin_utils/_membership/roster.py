@@ -10,6 +10,7 @@ import datetime
 import functools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -70,7 +71,10 @@ class Roster:
     """The agents, by their keys; ``problems`` names those of the inventory whose certificates cannot be read."""
 
     def __init__(
-        self, agents: Iterable[Agent] = (), problems: Iterable[str] = (), recovery_groups: Sequence[Mapping] = ()
+        self,
+        agents: Iterable[Agent] = (),
+        problems: Iterable[str] = (),
+        recovery_groups: Sequence[Mapping[str, Any]] = (),
     ) -> None:
         self._recovery_groups = recovery_groups
         self._lost_names = frozenset(_list_lost_names(recovery_groups))
@@ -107,7 +111,9 @@ class Roster:
         return Roster(agents, self.problems, self._recovery_groups)
 
 
-def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
+def read_roster(
+    vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()
+) -> Roster:
     """The agents of the option ``recovery_groups``. Expired certificates and repeated groups are accepted.
 
     Args:
@@ -122,7 +128,7 @@ def read_roster(vault: Vault, recovery_groups: Sequence[Mapping], archived: Iter
     return Roster(agents, listed.problems, recovery_groups)
 
 
-def list_roster(recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[Record]] = ()) -> Roster:
+def list_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()) -> Roster:
     """Return the agents as ``read_roster`` does, but without anything that the vault knows about them."""
     problems: list[str] = []
     listed = list(_list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived))
@@ -139,7 +145,7 @@ def list_roster(recovery_groups: Sequence[Mapping], archived: Iterable[Sequence[
     return Roster(merged.values(), problems, recovery_groups)
 
 
-def _list_lost_names(recovery_groups: Sequence[Mapping]) -> Iterator[tuple[str, str]]:
+def _list_lost_names(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
     for group in recovery_groups:
         for name in groups.list_lost_names(group):
             yield str(group.get("name")), name
@@ -152,7 +158,7 @@ def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> 
     return replace(agent, proof=proof, is_proven=is_proven, absence=state)
 
 
-def _list_configured(recovery_groups: Sequence[Mapping], problems: list[str]) -> Iterator[Agent]:
+def _list_configured(recovery_groups: Sequence[Mapping[str, Any]], problems: list[str]) -> Iterator[Agent]:
     for group in recovery_groups:
         lost = groups.read_lost(group)
         for option in group.get("agents") or ():

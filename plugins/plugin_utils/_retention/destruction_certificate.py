@@ -12,10 +12,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import Destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -31,6 +33,14 @@ _NOTE = (
 _BACKUPS = "backups and snapshots of the vault, which it does not know of, and the keys on their hosts"
 
 
+class _RemainingObjects(TypedDict):
+    """The vault addresses of what remains of a destroyed key."""
+
+    key_id: str
+    records: list[str]
+    encrypted_shares: list[str]
+
+
 def check_path(path: str, decision_id: str) -> None:
     """Raise OptionError if the certificate of this decision cannot be written there."""
     if not os.access(os.path.dirname(path), os.W_OK | os.X_OK):
@@ -41,7 +51,7 @@ def check_path(path: str, decision_id: str) -> None:
         )
 
 
-def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[dict]) -> Destruction | None:
+def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]) -> Destruction | None:
     """The certificate about the keys whose archive is gone; None without such keys, or if the file lists them."""
     gone = [row for row in rows if row["state"] in ("destroyed", "gone")]
     keys = [{"key_id": row["key_id"], "key_owner": row["key_owner"]} for row in gone]
@@ -53,12 +63,12 @@ def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[dict
         for event in log.events
         if event.action in _COPIES and event.outcome == "success"
     ]
-    remaining = tuple(_list_remaining(vault, [row["key_id"] for row in gone]))
+    remaining = tuple(map(dict, _list_remaining(vault, [row["key_id"] for row in gone])))
     now = times.write_time(times.now())
     return Destruction(decision_id, reason, now, log.head, keys, copies, _BACKUPS, remaining, _NOTE)
 
 
-def _list_remaining(vault: Vault, key_ids: list[str]) -> list[dict]:
+def _list_remaining(vault: Vault, key_ids: list[str]) -> list[_RemainingObjects]:
     holding = layer_coverage.find_holding(vault, set(key_ids))
     return [
         {

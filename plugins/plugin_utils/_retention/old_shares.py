@@ -16,10 +16,11 @@ names the shares. What gets its layer later was not opened by anybody, and stays
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Result, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
@@ -60,7 +61,9 @@ class OldShares:
         absent: names of all agents who have not approved.
     """
 
-    def __init__(self, vault: Vault, decision_id: str, decision: Decision, recovery_groups: Sequence[Mapping]) -> None:
+    def __init__(
+        self, vault: Vault, decision_id: str, decision: Decision, recovery_groups: Sequence[Mapping[str, Any]]
+    ) -> None:
         self.gone: set[str] = set()
         self.unproven: set[str] = set()
         self.silent: set[str] = set()
@@ -89,7 +92,7 @@ class OldShares:
         self._changed.update(batch.key_ids)
         return batch
 
-    def make_result(self) -> dict:
+    def make_result(self) -> Result:
         """After ``walk``: a row for each key, and who must act for the remaining shares."""
         coverage = layer_coverage.Coverage(self._vault, self.gone)
         rows = [
@@ -109,9 +112,9 @@ class OldShares:
             for names, playbook in ((self.absent, "approve_decision"), (self.unproven, "prove"))
             if names
         ]
-        rows = [
-            {**row, "missing": "" if row["state"] in ("protected", "retired") else "; ".join(steps)} for row in rows
-        ]
+        for row in rows:
+            if row["state"] not in ("protected", "retired"):
+                row["missing"] = "; ".join(steps)
         return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": warnings}
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
@@ -156,7 +159,7 @@ class OldShares:
             "handed over" if self._retires else "handed over without a post-quantum layer",
         )
 
-    def _judge(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[dict]:
+    def _judge(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[Row]:
         """A row for each of these keys."""
         sound, present = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
         if self._retires:
@@ -172,6 +175,7 @@ class OldShares:
                 "key_owner": target.key_owner,
                 "changed": target.key_id in self._changed,
                 "state": states[target.key_id in lying_open] if target.key_id in self._approved else "not approved",
+                "missing": "",
             }
             for target in page
         ]

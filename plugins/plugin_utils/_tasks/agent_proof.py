@@ -12,6 +12,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ag
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_proof as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
@@ -25,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _KEY_LOSSES = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "FileError", "AgentUnknown")
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Have an agent open a sample of its shares."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     with task.log.refusals_recorded("prove", []):
@@ -33,7 +36,7 @@ def run(task: ControllerTask) -> dict:
         return add_warnings(_prove(task), remarks)
 
 
-def _prove(task: ControllerTask) -> dict:
+def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
     name = task.params["agent"]
     size = task.params["sample"]
     if size < 1:
@@ -44,35 +47,43 @@ def _prove(task: ControllerTask) -> dict:
     for agent in sample.agents.values():
         public_key = identity.make_canonical(identity.public_key_of_certificate(agent.encryption_certificate))
         challenges[agent.agent_id], expected[agent.agent_id] = possession.make_challenge(public_key, agent.agent_id)
-    relay = {"shares": sample.shares, "signers": sample.list_signers()}
+    relay = protocol.FailRequest(shares=sample.shares, signers=sample.list_signers())
+    request = protocol.ProveRequest(**relay, challenges=challenges, keys=_fetch(task.vault, sample, name))
     try:
-        reply = task.call("prove", {**relay, "challenges": challenges, "keys": _fetch(task.vault, sample, name)})
+        reply = task.call(protocol.PROVE, request)
     except HostFailed as error:
         if task.check_mode or not _is_key_loss(error):
             raise
         raise HostFailed({**error.result, "msg": f"{error}. {_record_failure(task, relay)}"}) from None
-    agent_id = reply.relay["agent_id"]
-    possession.check_answer(expected.get(agent_id, ""), reply.relay["answer"])
+    proof = reply.relay
+    if "missing_key" in proof:
+        message = proof["missing_key"]
+        if not task.check_mode:
+            message = f"{message}. {_record_failure(task, relay)}"
+        failure = {**reply.raw, "failed": True, "msg": message, "error_class": OptionError.__name__}
+        failure.pop("results", None)
+        raise HostFailed(failure)
+    agent_id = proof["agent_id"]
+    possession.check_answer(expected.get(agent_id, ""), proof["answer"])
     problems = [f"{row['key_id'][:16]}...: {row['problem']}" for row in reply.results if row["problem"]]
     opened = len(reply.results) - len(problems)
     if not task.check_mode:
         detail = f"{name} ({agent_id[:16]}) opened {opened} of {len(reply.results)} shares, and has {sample.shares}"
         task.log.write("prove", "failed" if problems else "success", detail=detail)
-        _store(task.vault, agent_id, reply.relay["proof"])
+        _store(task.vault, agent_id, proof["proof"])
     result = {"changed": True, "agent_id": agent_id, "shares": sample.shares, "opened": opened}
     return add_warnings({**result, "results": reply.results}, [f"a share does not open: {text}" for text in problems])
 
 
 def _is_key_loss(error: HostFailed) -> bool:
     """A wrong passphrase or PIN is not one: it may be a typing error, and a second try could lock a card."""
-    kind = error.result.get("error_class")
-    return kind in _KEY_LOSSES or (kind == "OptionError" and str(error).startswith("post_quantum_key:"))
+    return error.result.get("error_class") in _KEY_LOSSES
 
 
-def _record_failure(task: ControllerTask, relay: dict) -> str:
+def _record_failure(task: ControllerTask[protocol.Options], relay: protocol.FailRequest) -> str:
     """Store a failed proof if the signing key still works; returns what the agent must do next."""
     try:
-        signed = task.call("fail", relay).relay
+        signed = task.call(protocol.FAIL, relay).relay
     except HostFailed:
         signed = {}  # the signing key is lost, too, as the message below says
     for agent_id, proof in signed.items():
@@ -92,7 +103,7 @@ def _store(vault: Vault, agent_id: str, proof: str) -> None:
     numbered.add(vault, paths.proof, {agent_id: lambda dummy: canonical.decode(proof)})
 
 
-def _fetch(vault: Vault, sample: _Sample, name: str) -> dict:
+def _fetch(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:
     """Records and shares of the sample, by key ID."""
     wanted: Sound = {}
     for revision in sample.list_revisions():

@@ -18,6 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import handover_completion as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
@@ -45,16 +47,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Put the successors of an agent, or of a group, into its place."""
     if (task.params["agent"] is None) == (task.params["group"] is None):
         raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
     return _replace_agents(task, task.params["agent"]) if task.params["agent"] else _replace_group(task)
 
 
-def _replace_agents(task: ControllerTask, name: str) -> dict:
-    groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], None)
-    recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, None)
+def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskResult:
+    options = task.params["recovery_groups"] or []
+    groups = parse_groups(options, task.params["minimum_threshold"], None)
+    recipients, warnings = stored_shares.read_recipients(options, groups, None)
     successors = {agent.agent_id: agent for group in groups for agent in group.agents}
     members = Members(task.vault)
     named = members.resolve("agent", name)
@@ -63,7 +66,7 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
         agent_id: [item for successor in successors.values() if (item := read_taken(task.vault, successor, agent_id))]
         for agent_id in leaving
     }
-    results: list[dict] = []
+    results: list[protocol.Row] = []
     for sound, present in current_revisions.walk_present(task.vault):
         for agent_id, items in taken.items():
             for item in items:
@@ -83,10 +86,10 @@ def _replace_agents(task: ControllerTask, name: str) -> dict:
     return add_warnings(result, warnings)
 
 
-def _replace_group(task: ControllerTask) -> dict:
+def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Put the new group into the place of the old one."""
-    name = task.params["group"]
-    options = task.params["recovery_groups"]
+    name = task.params["group"] or ""
+    options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     recipients, warnings = stored_shares.read_recipients(options, groups, None)
     wanted = next((group for group in groups if group.name == name), None)
@@ -104,14 +107,16 @@ def _replace_group(task: ControllerTask) -> dict:
         key_detail=f"group {name}: {wanted.threshold} of {len(wanted.agents)} agents",
         detail=f"the group {name} has different agents or a different threshold",
     )
-    results: list[dict] = []
+    results: list[protocol.Row] = []
     for sound, present in current_revisions.walk_present(task.vault):
         reshared.add_signers(revision for series in sound.values() for revision in series)
         results += _complete(task, sound, present, change, recipients)
     return add_warnings(_conclude_group(task, results, make_new_group(wanted), members.names), warnings)
 
 
-def _conclude_group(task: ControllerTask, results: list[dict], new: NewGroup, names: Mapping[str, str]) -> dict:
+def _conclude_group(
+    task: ControllerTask[protocol.Options], results: list[protocol.Row], new: NewGroup, names: Mapping[str, str]
+) -> TaskResult:
     result = _conclude(
         task,
         results,
@@ -125,8 +130,12 @@ def _conclude_group(task: ControllerTask, results: list[dict], new: NewGroup, na
 
 
 def _complete(
-    task: ControllerTask, sound: Sound, present: Sound, change: Change, recipients: Mapping[str, KemRecipient]
-) -> list[dict]:
+    task: ControllerTask[protocol.Options],
+    sound: Sound,
+    present: Sound,
+    change: Change,
+    recipients: Mapping[str, KemRecipient],
+) -> list[protocol.Row]:
     rows, new, objects = new_revisions.plan(sound, present, change)
     if new and not task.check_mode:
         keys = [(revision.key_id, f"record {revision.number}: {change.key_detail}") for revision in new]
@@ -146,18 +155,18 @@ def _add(vault: Vault, new: Iterable[Record]) -> None:
 
 
 def _conclude(
-    task: ControllerTask,
-    rows: list[dict],
+    task: ControllerTask[protocol.Options],
+    rows: list[protocol.Row],
     is_old: Callable[[RecordedGroup], bool],
-    explain: Callable[[list[dict]], str],
-) -> dict:
+    explain: Callable[[list[protocol.Row]], str],
+) -> TaskResult:
     """The result of handover_completion.
 
     Args:
         is_old: whether this handover changes a group.
         explain: who must do what for these rows.
     """
-    survey = read_survey(task.vault, task.params["recovery_groups"]) if rows else Survey()
+    survey = read_survey(task.vault, task.params["recovery_groups"] or []) if rows else Survey()
     skipped = [row for row in rows if row["state"] == "missing"]
     written_off = {row["key_id"]: "written off" for row in skipped if survey.keys[row["key_id"]].is_written_off}
     skipped = [row for row in skipped if row["key_id"] not in written_off]
@@ -175,7 +184,7 @@ def _conclude(
     return {**result, "summary": summary, "warnings": key_summary.list_keys(blocked)}
 
 
-def _is_archived_again(survey: Survey, row: dict, is_old: Callable[[RecordedGroup], bool]) -> bool:
+def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[RecordedGroup], bool]) -> bool:
     key = replace(survey.keys[row["key_id"]].key, freeze=None)  # a freeze does not change who holds the shares
     served = {
         route.group.name
@@ -186,7 +195,7 @@ def _is_archived_again(survey: Survey, row: dict, is_old: Callable[[RecordedGrou
     return all(group.name in served for group in groups if is_old(group))
 
 
-def _describe(survey: Survey, row: dict) -> str:
+def _describe(survey: Survey, row: protocol.Row) -> str:
     found = survey.keys[row["key_id"]]
     if found.is_recoverable:
         return f"owner {row['key_owner']}, recoverable"

@@ -14,13 +14,15 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RequestExpired
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_destruction as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
@@ -43,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Carry out a decision to destroy."""
     decision_id = check_id(task.params["decision_id"], "decision_id")
     decision = decisions.read(task.vault, decision_id)
@@ -62,7 +64,7 @@ def run(task: ControllerTask) -> dict:
         else:
             rows = [row for page in pages for row in _destroy(task, decision_id, page, decision)]
             result = _describe(task, [*rows, *_list_expired(task.vault, decision, rows)])
-    if signing_key and not task.check_mode:
+    if path and signing_key and not task.check_mode:
         made = destruction_certificate.make(task.vault, path, decision_id, decision.reason, result["results"])
         if made:
             safe_files.replace_all([safe_files.NewFile(path, made.sign(signing_key), mode=0o644)])
@@ -71,15 +73,18 @@ def run(task: ControllerTask) -> dict:
     return {**result, "summary": key_summary.summarize(task.vault, states)}
 
 
-def _prepare_certificate(params: Mapping) -> Any:
+def _prepare_certificate(params: protocol.Options) -> Any:
     """The signing key. Raises OptionError, before anything is destroyed, if the certificate could not be written."""
-    if not params["signing_key"] or not os.path.isabs(params["certificate"]):
+    path = params["certificate"] or ""
+    if not params["signing_key"] or not os.path.isabs(path):
         raise OptionError("certificate: must be an absolute path, and requires signing_key")
-    destruction_certificate.check_path(params["certificate"], params["decision_id"])
+    destruction_certificate.check_path(path, params["decision_id"])
     return read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
 
 
-def _destroy_old_shares(task: ControllerTask, decision_id: str, decision: Decision) -> dict:
+def _destroy_old_shares(
+    task: ControllerTask[protocol.Options], decision_id: str, decision: Decision
+) -> protocol.Result:
     shares = old_shares.OldShares(task.vault, decision_id, decision, task.params["recovery_groups"])
     for batch in shares.walk():
         if batch.paths and not task.check_mode:
@@ -89,7 +94,7 @@ def _destroy_old_shares(task: ControllerTask, decision_id: str, decision: Decisi
     return shares.make_result()
 
 
-def read_expected_heads(params: Mapping[str, Any]) -> list[Head]:
+def read_expected_heads(params: protocol.ExpectedHeadOptions) -> list[Head]:
     """Return the option ``expected_heads``."""
     return [Head(item["number"], check_id(item["digest"], "expected_heads")) for item in params["expected_heads"]]
 
@@ -111,7 +116,7 @@ def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[
     return pages
 
 
-def _list_expired(vault: Vault, decision: Decision, rows: Sequence[dict]) -> list[dict]:
+def _list_expired(vault: Vault, decision: Decision, rows: Sequence[protocol.Row]) -> list[protocol.Row]:
     """Rows for the targets that ``_choose_targets`` has left out."""
     done = {row["key_id"] for row in rows}
     return [
@@ -122,7 +127,7 @@ def _list_expired(vault: Vault, decision: Decision, rows: Sequence[dict]) -> lis
     ]
 
 
-def _describe(task: ControllerTask, results: list[dict]) -> dict:
+def _describe(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
     kept = [f"{row['key_id'][:16]}... ({row['state']})" for row in results if row["state"] not in ("destroyed", "gone")]
     warnings = [f"{len(kept)} keys were not destroyed: {', '.join(kept[:20])}"] if kept else []
     missing = dict.fromkeys(row["missing"] for row in results if row["missing"])
@@ -134,7 +139,9 @@ def _describe(task: ControllerTask, results: list[dict]) -> dict:
     return {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
 
 
-def _destroy(task: ControllerTask, decision_id: str, page: list[Target], decision: Decision) -> list[dict]:
+def _destroy(
+    task: ControllerTask[protocol.Options], decision_id: str, page: list[Target], decision: Decision
+) -> list[protocol.Row]:
     present = current_revisions.read_present(task.vault, [target.key_id for target in page])
     poll = decisions.read_poll(task.vault, decision_id, decision, present)
     states = {target.key_id: _judge(target, present[target.key_id], poll) for target in page}
@@ -174,7 +181,7 @@ def _destroy(task: ControllerTask, decision_id: str, page: list[Target], decisio
     ]
 
 
-def _find_held(task: ControllerTask, targets: Sequence[Target]) -> set[str]:
+def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]) -> set[str]:
     """Those with a hold, and those that had any since the agents were asked."""
     key_ids = [target.key_id for target in targets]
     series = decisions.read_holds(task.vault, key_ids)

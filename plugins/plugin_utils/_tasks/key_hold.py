@@ -15,6 +15,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     QuorumNotReached,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_hold as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -25,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Place holds, or lift them."""
     is_release = task.params["state"] == "absent"
     result = _lift(task) if is_release else _place(task)
@@ -35,7 +37,7 @@ def run(task: ControllerTask) -> dict:
     return {**result, "summary": key_summary.summarize(task.vault, states)}
 
 
-def _place(task: ControllerTask) -> dict:
+def _place(task: ControllerTask[protocol.Options]) -> protocol.Result:
     params = task.params
     if not params["reason"]:
         raise OptionError("reason: is required to place a hold")
@@ -55,7 +57,7 @@ def _place(task: ControllerTask) -> dict:
     return {"changed": bool(new), "results": [{"key_id": key_id, "changed": key_id in added} for key_id in key_ids]}
 
 
-def _look_for_destroyers(task: ControllerTask, key_ids: Sequence[str]) -> None:
+def _look_for_destroyers(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:
     """Raise DestroyedRefused when somebody has begun to destroy one of these keys before its hold was there."""
     late = sorted(destroyed_archives.find_marked(task.vault, key_ids))
     if late:
@@ -64,12 +66,12 @@ def _look_for_destroyers(task: ControllerTask, key_ids: Sequence[str]) -> None:
         raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; run the audit for details")
 
 
-def _lift(task: ControllerTask) -> dict:
+def _lift(task: ControllerTask[protocol.Options]) -> protocol.Result:
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)
     if decision.purpose != "lift_hold":
         raise OptionError(f"decision_id: the purpose of this decision is {decision.purpose}, not lift_hold")
-    results = []
+    results: list[protocol.Row] = []
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
         present = current_revisions.read_present(task.vault, held)

@@ -18,6 +18,7 @@ import os
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     MissingLibrary,
@@ -29,6 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    handover_completion as completion_protocol,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_destruction as destruction_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_agents as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_protection as protection_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
@@ -68,6 +76,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
+_OptionsT = TypeVar("_OptionsT")
+
 #: The event log's words, where they differ from those of letters.
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
@@ -79,9 +89,9 @@ _NAMED_TWICE = (
 _NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of recovery_agents."""
-    options = task.params["recovery_groups"]
+    options = task.params["recovery_groups"] or []
     groups = list(map(DesiredGroup, parse_groups(options, task.params["minimum_threshold"], None), options))
     directory = _choose_directory(task)
     event_log.require_open(task.vault)
@@ -105,7 +115,7 @@ def run(task: ControllerTask) -> dict:
     return work.make_result(letters, outbox)
 
 
-def _choose_directory(task: ControllerTask) -> str | None:
+def _choose_directory(task: ControllerTask[protocol.Options]) -> str | None:
     """None: the letters travel only through the vault server."""
     directory, (backend, dummy, location) = task.params["letters_dir"], task.vault.place.partition(" ")
     if directory and not os.path.isabs(directory):
@@ -116,13 +126,13 @@ def _choose_directory(task: ControllerTask) -> str | None:
     return directory
 
 
-def _read_unfreezing(task: ControllerTask) -> dict[str, Step]:
+def _read_unfreezing(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
     """Those of open letters, and the one that the task asks for."""
     steps = (sent.letter.step for sent in mailbox.read_last_round(task.vault))
     found = {step.key_id: step for step in steps if step.name == "unfreeze"}
     if task.params["unfreeze"]:
         key_id = check_id(task.params["unfreeze"], "unfreeze")
-        reason = task.params["reason"]
+        reason = task.params["reason"] or ""
         check_reason(reason)
         contents = freezes.read_contents(task.vault, [key_id])[key_id]
         if not contents:
@@ -136,7 +146,7 @@ def _read_unfreezing(task: ControllerTask) -> dict[str, Step]:
 class _Round:
     """One run. ``_done`` has a sentence for each change that it made."""
 
-    def __init__(self, task: ControllerTask, groups: Sequence[DesiredGroup]) -> None:
+    def __init__(self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup]) -> None:
         self._task = task
         self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
         self._agenda = self._read()
@@ -146,8 +156,10 @@ class _Round:
         self._problems: list[str] = []
         self._warnings: list[str] = []
 
-    def _make_task(self, **options: object) -> ControllerTask:
-        return replace(self._task, params={**self._task.params, **options})
+    def _make_task(self, options: _OptionsT) -> ControllerTask[_OptionsT]:
+        """Return this task with the options of another module."""
+        task: ControllerTask[Any] = self._task
+        return replace(task, params=options)
 
     def _log(self, action: str, outcome: str, keys: Iterable[tuple[str, str]], detail: str) -> None:
         if not self._task.check_mode:
@@ -262,7 +274,7 @@ class _Round:
         vault = self._task.vault
         survey = self._agenda.survey
         revisions = [revision for found in survey.keys.values() for revision in found.key.revisions]
-        groups = self._task.params["recovery_groups"]
+        groups = self._task.params["recovery_groups"] or []
         self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
         self._has_new_notes |= absence_recording.record_proofs(vault, survey.roster)
         handover_states.record(vault, survey.roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
@@ -272,25 +284,32 @@ class _Round:
             options = self._agenda.completions[0]
             what = f"the replacement of {options['agent']}" if options["agent"] else f"the new group {options['group']}"
             self._task.show(f"recovery_agents: completing {what}")
-            result = handover_completion.run(self._make_task(**options))
+            params = completion_protocol.Options(
+                recovery_groups=self._task.params["recovery_groups"],
+                minimum_threshold=self._task.params["minimum_threshold"],
+                **options,
+            )
+            result = handover_completion.run(self._make_task(params))
             if not result["changed"]:
                 self._problems.append(f"Cannot complete {what}: {result.get('msg')}")
                 return
-            completed = {row["key_id"] for row in result["results"] if row["changed"]}
+            rows: list[completion_protocol.Row] = result["results"]
+            completed = {row["key_id"] for row in rows if row["changed"]}
             self._done.append(f"Completed {what} for {count_keys(len(completed))}.")
             if self._task.check_mode:
                 return
             self._agenda = self._read()
 
     def add_layers(self) -> None:
-        groups = self._task.params["recovery_groups"]
+        groups = self._task.params["recovery_groups"] or []
         if not any(agent["post_quantum_certificate"] for group in groups for agent in group["agents"]):
             return
         try:
-            added = sum(row["added"] for row in share_protection.run(self._task)["results"])
+            rows: list[protection_protocol.Row] = share_protection.run(self._task)["results"]
         except MissingLibrary as error:
             self._warnings.append(str(error))
             return
+        added = sum(row["added"] for row in rows)
         if added:
             self._done.append(f"Added the post-quantum layer to {added} share(s).")
             self._agenda = self._read()
@@ -323,18 +342,27 @@ class _Round:
         vault = self._find_destroyer()
         if vault is None:
             return False
-        task = self._make_task(decision_id=found.decision_id, purpose=found.purpose, certificate=None)
-        result = key_destruction.run(replace(task, vault=vault))
-        if count := sum(row["changed"] for row in result["results"]):
+        params = destruction_protocol.Options(
+            recovery_groups=self._task.params["recovery_groups"] or [],
+            expected_heads=self._task.params["expected_heads"],
+            decision_id=found.decision_id or "",
+            purpose=found.purpose,
+            certificate=None,
+            signing_key=None,
+            signing_key_passphrase=None,
+        )
+        task = replace(self._make_task(params), vault=vault)
+        rows: list[destruction_protocol.Row] = key_destruction.run(task)["results"]
+        if count := sum(row["changed"] for row in rows):
             self._done.append(f"Destroyed the old shares of {count_keys(count)}. {_BACKUPS}")
         return bool(count)
 
-    def write_letters(self, outbox: Outbox) -> list[dict]:
+    def write_letters(self, outbox: Outbox) -> list[protocol.Row]:
         """Return a row for each open letter."""
         letters, self._has_new_letters = outbox.write(self._agenda.wanted, self._agenda.optional)
         return letters
 
-    def make_result(self, letters: list[dict], outbox: Outbox) -> dict:
+    def make_result(self, letters: list[protocol.Row], outbox: Outbox) -> TaskResult:
         agenda = self._agenda
         check_mode = self._task.check_mode
         problems = [*self._problems, *agenda.problems]

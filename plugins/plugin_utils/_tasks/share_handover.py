@@ -16,6 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import read_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -30,7 +33,7 @@ _PAUSE = 10.0
 _REMEDY = "Correct that and run hand_over again. If a share is lost, the other agents must run replace_agent"
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Hand all shares of an agent to its successor."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     with task.log.refusals_recorded("hand_over", []):
@@ -38,8 +41,8 @@ def run(task: ControllerTask) -> dict:
         return add_warnings(_hand_over(task, read_successor(task.params["successor"])), remarks)
 
 
-def _hand_over(task: ControllerTask, successor: Successor) -> dict:
-    own_id = task.call("identify", None).relay["agent_id"]
+def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:
+    own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     Members(task.vault).require_own(task.params["agent"], own_id)
     before = {
         share.place
@@ -47,7 +50,7 @@ def _hand_over(task: ControllerTask, successor: Successor) -> dict:
         if (handover.agent_id, handover.successor) == (own_id, successor)
         for share in handover.shares
     }
-    results: list[dict] = []
+    results: list[protocol.Row] = []
     undone: dict[str, str] = {}
     seen = 0
     last = time.monotonic()
@@ -80,8 +83,11 @@ def _is_missing(revision: Record, own_id: str, before: set[Place]) -> bool:
     )
 
 
-def _hand_over_some(task: ControllerTask, own_id: str, successor: Successor, missing: Sound) -> list[dict]:
-    reply = task.call("hand_over", {"keys": vault_contents.read_for_agent(task.vault, missing, own_id)})
+def _hand_over_some(
+    task: ControllerTask[protocol.Options], own_id: str, successor: Successor, missing: Sound
+) -> list[protocol.Row]:
+    request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, missing, own_id))
+    reply = task.call(protocol.HAND_OVER, request)
     if reply.relay["handovers"] and not task.check_mode:
         keys = [
             (row["key_id"], f"record {row['record']}: {task.params['agent']} to {successor.name}")

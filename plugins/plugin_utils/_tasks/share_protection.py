@@ -16,6 +16,8 @@ from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_protection as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -28,10 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 _SHOWN = 5000
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Add the missing layers."""
-    groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], None)
-    recipients, warnings = stored_shares.read_recipients(task.params["recovery_groups"], groups, None)
+    options = task.params["recovery_groups"] or []
+    groups = parse_groups(options, task.params["minimum_threshold"], None)
+    recipients, warnings = stored_shares.read_recipients(options, groups, None)
     if warnings:
         raise MissingLibrary(warnings[0])
     if not recipients:
@@ -57,7 +60,7 @@ def run(task: ControllerTask) -> dict:
         task.log.write("protect", "success", detail=detail)
     if without := sorted(name for agent_id, name in names.items() if agent_id not in recipients):
         warnings = [f"no layer for {', '.join(without)}: recovery_groups has no post_quantum_certificate for them"]
-    agents = [{"name": names[agent_id], "agent_id": agent_id, "added": added[agent_id]} for agent_id in recipients]
+    agents = [protocol.Row(name=names[agent_id], agent_id=agent_id, added=added[agent_id]) for agent_id in recipients]
     return {
         "changed": bool(added),
         "results": agents,
@@ -67,7 +70,9 @@ def run(task: ControllerTask) -> dict:
     }
 
 
-def _add_missing(task: ControllerTask, sound: Sound, recipients: Mapping[str, KemRecipient]) -> Counter[str]:
+def _add_missing(
+    task: ControllerTask[protocol.Options], sound: Sound, recipients: Mapping[str, KemRecipient]
+) -> Counter[str]:
     """Add the layers that shares of these keys lack; returns how many each agent has got."""
     wanted = {
         paths.share(agent.agent_id, agent.share)

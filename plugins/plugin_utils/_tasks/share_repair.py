@@ -6,10 +6,14 @@
 
 from __future__ import annotations
 
+from typing import cast
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options, successions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -22,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Release this agent's shares to the recipient, or work out the others' as the recipient."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     with task.log.refusals_recorded(_name_action(task), []):
@@ -30,18 +34,19 @@ def run(task: ControllerTask) -> dict:
         return add_warnings(_repair(task), remarks)
 
 
-def _name_action(task: ControllerTask) -> str:
+def _name_action(task: ControllerTask[protocol.Options]) -> str:
     return "reshare" if task.params["new_group"] else "replace_agent"
 
 
-def _repair(task: ControllerTask) -> dict:
+def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     params = task.params
     successor, dummy = change_options.read(params)
     pairs = _make_pairs(task, successor)
-    results: list[dict] = []
+    results: list[protocol.Row] = []
     is_pending = False
+    old_id = cast(protocol.LetterOptions, params).get("old_group_id")  # from a letter
     for dummy2, present in current_revisions.walk_present(task.vault):
-        if old_id := params.get("old_group_id"):  # from a letter
+        if old_id:
             present = {key_id: _select(revisions, old_id) for key_id, revisions in present.items()}
         for pair in pairs:
             is_pending = is_pending or pair.is_pending(present)
@@ -66,7 +71,7 @@ def _repair(task: ControllerTask) -> dict:
         "successor_id": successor.agent_id,
         "recipient_ids": sorted(ids),
         "groups": [
-            {"name": name, "threshold": threshold, "agents": list(agents)} for name, threshold, agents in groups
+            protocol.GroupRow(name=name, threshold=threshold, agents=list(agents)) for name, threshold, agents in groups
         ],
     }
 
@@ -75,20 +80,20 @@ def _select(revisions: list[record.Record], group_id: str) -> list[record.Record
     return [item for item in revisions if group_id in map(successions.identify_group, item.groups)]
 
 
-def _make_pairs(task: ControllerTask, successor: Successor | NewGroup) -> list[_Pair]:
+def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Pair]:
     """Resolve every typed name before anything is released."""
     members = Members(task.vault)
     if isinstance(successor, NewGroup):
         members.require_group("new_group", successor.name)
         lost_ids = {successor.agent_id}
     else:
-        lost_ids = members.resolve("lost", task.params["lost"]) - {successor.agent_id}
+        lost_ids = members.resolve("lost", task.params["lost"] or "") - {successor.agent_id}
     if not lost_ids:
         raise OptionError("successor: has the keys of the lost agent; use the agent.yml from the new enrolment")
     recipient_ids = members.resolve("recipient", task.params["recipient"]) - lost_ids
     if not recipient_ids:
         raise OptionError("recipient: is the lost agent; choose an agent who still has their keys")
-    own_id = task.call("identify", None).relay["agent_id"]
+    own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     members.require_own(task.params["agent"], own_id)
     return [_Pair(task.vault, successor, own_id, lost, to) for lost in sorted(lost_ids) for to in sorted(recipient_ids)]
 
@@ -129,7 +134,7 @@ class _Pair:
         groups = handovers.list_groups(present)
         return any(successions.is_concerned(group, self.lost_id, self.successor) for dummy, group in groups)
 
-    def note_awaited(self, wanted: Sound, rows: list[dict]) -> None:
+    def note_awaited(self, wanted: Sound, rows: list[protocol.Row]) -> None:
         """Note who has not released a share that the recipient lacks."""
         groups = dict(handovers.list_groups(wanted))
         for row in rows:
@@ -185,10 +190,12 @@ class _Pair:
         }
 
 
-def _repair_some(task: ControllerTask, wanted: Sound, pair: _Pair) -> list[dict]:
+def _repair_some(task: ControllerTask[protocol.Options], wanted: Sound, pair: _Pair) -> list[protocol.Row]:
     keys = vault_contents.read_for_agent(task.vault, wanted, pair.own_id)
-    people = {"lost_id": pair.lost_id, "recipient_id": pair.recipient_id}
-    reply = task.call("repair", {**people, "keys": keys, "released": pair.read_released(wanted)})
+    request = protocol.RepairRequest(
+        lost_id=pair.lost_id, recipient_id=pair.recipient_id, keys=keys, released=pair.read_released(wanted)
+    )
+    reply = task.call(protocol.REPAIR, request)
     pair.note_awaited(wanted, reply.results)
     if any(row["changed"] for row in reply.results) and not task.check_mode:
         done = [(row["key_id"], f"record {row['record']}") for row in reply.results if row["changed"]]

@@ -8,10 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from itertools import islice
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_takeover as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -30,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _HANDOVERS = 4
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Take over the shares that a leaving agent has handed to this one."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     with task.log.refusals_recorded("take_over", []):
@@ -38,18 +41,18 @@ def run(task: ControllerTask) -> dict:
         return add_warnings(_take_over(task), remarks)
 
 
-def _take_over(task: ControllerTask) -> dict:
+def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
     if (task.params["predecessor"] is None) == (task.params["group"] is None):
         raise OptionError(
             "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
         )
-    own_id = task.call("identify", None).relay["agent_id"]
+    own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     take = _take_for_group if task.params["group"] else _take_from_predecessor
     return {**take(task, own_id), "agent_id": own_id}
 
 
-def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
-    name = task.params["predecessor"]
+def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
+    name = task.params["predecessor"] or ""
     members = Members(task.vault)
     leaving = members.resolve("predecessor", name) - {own_id}
     outcomes = [outcome for agent_id in sorted(leaving) if (outcome := _take_from(task, own_id, agent_id))]
@@ -68,7 +71,9 @@ def _take_from_predecessor(task: ControllerTask, own_id: str) -> dict:
     return key_summary.conclude(results, "taken over", undone, remedy, task.check_mode)
 
 
-def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[list[dict], set[str]] | None:
+def _take_from(
+    task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
+) -> tuple[list[protocol.Row], set[str]] | None:
     """The rows, and the IDs of the keys that are left; None if nothing of this predecessor was handed over."""
     signers, shares, wanted = _find_shares(task, own_id, predecessor_id)
     # By digest: a successor with renewed certificates gets the same places again.
@@ -80,7 +85,7 @@ def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[
         for dummy, envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer)
         if handover.agent_id == predecessor_id
     )
-    rows: list[dict] = []
+    rows: list[protocol.Row] = []
     groups: set[str] = set()  # in other groups the predecessor may have another successor
     while some := list(islice(handed, _HANDOVERS)):
         groups.update(place[2] for dummy, places in some for place in places.values())
@@ -95,7 +100,7 @@ def _take_from(task: ControllerTask, own_id: str, predecessor_id: str) -> tuple[
 
 
 def _find_shares(
-    task: ControllerTask, own_id: str, predecessor_id: str
+    task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[set[str], dict[Place, str], set[Place]]:
     """Who may sign the predecessor's handover; the digests of their shares; and which of these this agent needs."""
     signers: set[str] = set()
@@ -114,9 +119,9 @@ def _find_shares(
 
 
 def _take_some(
-    task: ControllerTask, own_id: str, predecessor_id: str, envelopes: list[bytes], key_ids: set[str]
-) -> list[dict]:
-    reply = task.call("take_over", _make_relay(task.vault, predecessor_id, envelopes, key_ids))
+    task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str, envelopes: list[bytes], key_ids: set[str]
+) -> list[protocol.Row]:
+    reply = task.call(protocol.TAKE_OVER, _make_relay(task.vault, predecessor_id, envelopes, key_ids))
     if reply.relay["takeovers"] and not task.check_mode:
         # The event comes first, as with an approval.
         detail = f"{task.params['agent']} ({own_id[:16]}) from {task.params['predecessor']} ({predecessor_id[:16]})"
@@ -126,19 +131,20 @@ def _take_some(
     return list(reply.results)
 
 
-def _take_for_group(task: ControllerTask, own_id: str) -> dict:
+def _take_for_group(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
     """Take over the new shares of this agent; a row for each that it had not, and who else is missing.
 
     Raises:
         AgentUnknown: no record has such a group.
         ObjectNotFound: this agent has got no new share.
     """
-    name, only = task.params["group"], task.params.get("confirmed_group")  # keyops-agent has confirmed its prover
+    name = task.params["group"] or ""
+    only = cast(protocol.LetterOptions, task.params).get("confirmed_group")  # keyops-agent has confirmed its prover
     places, old_ids = group_takeover.find_places(task.vault, name)
     if not old_ids:
         Members(task.vault).require_group("group", name)
     groups: dict[NewGroup, Inbox] = {}
-    results: list[dict] = []
+    results: list[protocol.Row] = []
     for signer in sorted(old_ids):
         for dummy, dummy2, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer):
             new = handover.successor
@@ -157,23 +163,27 @@ def _take_for_group(task: ControllerTask, own_id: str) -> dict:
     return {**_conclude_group(task, results, groups.values(), awaited["awaited"]), **awaited}
 
 
-def _conclude_group(task: ControllerTask, results: list[dict], inboxes: Collection[Inbox], awaited: list[str]) -> dict:
+def _conclude_group(
+    task: ControllerTask[protocol.Options], results: list[protocol.Row], inboxes: Collection[Inbox], awaited: list[str]
+) -> TaskResult:
     """A refused share is no failure once another recipient has supplied a valid one."""
     rows = [((row["key_id"], row["record"], row["group"]), row["problem"]) for row in results]
     taken = {place for place, problem in rows if not problem}.union(*(inbox.taken_places for inbox in inboxes))
-    undone = {place[0]: problem for place, problem in rows if place not in taken}
+    undone = {place[0]: problem for place, problem in rows if problem and place not in taken}
     remedy = "If a share is wrong, the old agents must repeat reshare with another recipient"
     if awaited and any(inbox.own_id == inbox.new.prover_id for inbox in inboxes):
         remedy = f"{', '.join(awaited)} must run take_over first; then run it again. {remedy}"
     return key_summary.conclude(results, "taken over", undone, remedy, task.check_mode)
 
 
-def _take_new_shares(task: ControllerTask, inbox: Inbox, waiting: list[tuple[bytes, list[Place]]]) -> list[dict]:
+def _take_new_shares(
+    task: ControllerTask[protocol.Options], inbox: Inbox, waiting: list[tuple[bytes, list[Place]]]
+) -> list[protocol.Row]:
     places = [place for dummy, each in waiting for place in each]
     group_id = inbox.new.agent_id
     relay = _make_relay(task.vault, group_id, (envelope for envelope, dummy in waiting), {place[0] for place in places})
-    relay.update(released=inbox.read_released(places), statements=inbox.statements)
-    reply = task.call("take_over_group", relay)
+    request = protocol.TakeOverGroupRequest(**relay, released=inbox.read_released(places), statements=inbox.statements)
+    reply = task.call(protocol.TAKE_OVER_GROUP, request)
     if reply.relay["takeovers"] and not task.check_mode:
         # The event comes first, as with an approval.
         what = "has proven the new shares" if inbox.own_id == inbox.new.prover_id else "has its new shares"
@@ -185,7 +195,9 @@ def _take_new_shares(task: ControllerTask, inbox: Inbox, waiting: list[tuple[byt
     return list(reply.results)
 
 
-def _make_relay(vault: Vault, predecessor_id: str, envelopes: Iterable[bytes], key_ids: set[str]) -> dict:
+def _make_relay(
+    vault: Vault, predecessor_id: str, envelopes: Iterable[bytes], key_ids: set[str]
+) -> protocol.TakeOverRequest:
     valid = records.read_valid(vault, key_ids)
     return {
         "predecessor_id": predecessor_id,
@@ -194,5 +206,5 @@ def _make_relay(vault: Vault, predecessor_id: str, envelopes: Iterable[bytes], k
     }
 
 
-def _list_taken(rows: list[dict]) -> list[tuple[str, str]]:
+def _list_taken(rows: list[protocol.Row]) -> list[tuple[str, str]]:
     return [(row["key_id"], f"record {row['record']}: group {row['group']}") for row in rows if row["changed"]]

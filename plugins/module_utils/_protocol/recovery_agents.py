@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and result rows of recovery_agents, which runs only on the controller."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import ExpectedHeadOptions
+
+
+class Options(RecoveryGroupOptions, ExpectedHeadOptions):
+    """The module's options."""
+
+    letters_dir: str | None
+    unfreeze: str | None
+    write_off: list[str]
+    reason: str | None
+
+
+class Row(TypedDict):
+    """One open letter."""
+
+    agent: str
+    step: str
+    #: When the letter was created.
+    sent: str
+    state: str
+    reason: str
+    files: list[str]
+    #: Whether this run has written its files.
+    new: bool
+    #: Whether the letter needs no reply.
+    optional: bool

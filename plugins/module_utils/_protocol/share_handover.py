@@ -1,0 +1,50 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps, relays and result rows of share_handover."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
+    AgentKeyOptions,
+    SharesRequest,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class SuccessorOptions(TypedDict):
+    """The options other than the agent's keys."""
+
+    successor: AgentOption
+
+
+class Options(AgentKeyOptions, SuccessorOptions):
+    """The module's options."""
+
+
+class HandOverReply(TypedDict):
+    """The departing agent's ID, and their signed handovers in base64."""
+
+    agent_id: str
+    handovers: list[str]
+
+
+class Row(TypedDict):
+    """One revision of a key."""
+
+    key_id: str
+    record: int
+    key_owner: str
+    #: The groups whose shares were handed over.
+    groups: list[str]
+    problems: list[str]
+    changed: bool
+
+
+IDENTIFY: Step[None, IdentifyReply, None] = Step("identify")
+HAND_OVER: Step[SharesRequest, HandOverReply, Row] = Step("hand_over")

@@ -1,0 +1,24 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and result rows of share_protection, which runs only on the controller."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+
+
+class Options(RecoveryGroupOptions):
+    """The module's options."""
+
+
+class Row(TypedDict):
+    """One agent who has a post-quantum certificate."""
+
+    name: str
+    agent_id: str
+    #: The number of shares to which the post-quantum layer was added.
+    added: int
