@@ -109,7 +109,7 @@ def opened(kind: str, file: Any) -> Iterator[Any]:
 class _Checked:
     """The output of a program, whose end counts only when the program says that it was one."""
 
-    def __init__(self, process: subprocess.Popen) -> None:
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
         self._process = process
 
     def read(self, size: int) -> bytes:

@@ -13,14 +13,18 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.kept_plaintext import Origin
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
 
 _FORMAT = "keyops-data/1"
 _FIELDS = {
@@ -33,6 +37,20 @@ _FIELDS = {
     "facts": dict,
     "lines": list,
 }
+
+
+class _StoredOutcome(TypedDict):
+    """The content of a source's file."""
+
+    format: str
+    src: str
+    dest: str
+    kind: str
+    source: FileState
+    output: FileState
+    keys: list[str]
+    facts: SourceFacts
+    lines: list[str]
 
 
 @dataclass(frozen=True)
@@ -50,10 +68,10 @@ class Done:
     """
 
     source: Source
-    before: dict
-    after: dict
+    before: FileState
+    after: FileState
     key_ids: tuple[str, ...]
-    facts: dict
+    facts: SourceFacts
     lines: tuple[str, ...] = field(default=(), repr=False)
 
 
@@ -81,7 +99,7 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | No
     if existing is None:
         return None
     try:
-        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        value = cast(_StoredOutcome, canonical.load_object(existing.content, _FORMAT, _FIELDS))
     except FormatError:
         return None
     if (value["src"], value["dest"]) != (source.src, source.dest):
@@ -90,21 +108,22 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | No
         return None
     known = Source(source.src, source.dest, value["kind"], source.files)
     facts = value["facts"]
-    if "reasons" not in facts:  # before there were any; the first failures have theirs
+    stored_facts: Mapping[str, object] = facts
+    if "reasons" not in stored_facts:  # before there were any; the first failures have theirs
         facts = {**facts, "reasons": dict(Counter(failure["reason"] for failure in facts["failures"]))}
     return Done(known, value["source"], value["output"], tuple(value["keys"]), facts, tuple(value["lines"]))
 
 
-def is_ours(state_dir: str, source: Source, state: dict) -> bool:
+def is_ours(state_dir: str, source: Source, state: FileState) -> bool:
     """Whether an output of this state was left by an earlier run, of this source."""
     known = read(state_dir, source, of_any_kind=True)  # it may have been copied before somebody said what it is
     return known is not None and known.after == state
 
 
-def read_facts(state_dir: str, source: Source) -> dict:
+def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
     """The counts of the run that wrote this source's output; empty if they are unknown."""
     known = read(state_dir, source, of_any_kind=True)
-    return known.facts if known and known.after else {}
+    return known.facts if known and known.after else Origin()
 
 
 def write(state_dir: str, done: Sequence[Done]) -> None:
@@ -118,7 +137,7 @@ def write(state_dir: str, done: Sequence[Done]) -> None:
     safe_files.make_private_folder(find_folder(state_dir))
     files = []
     for outcome in done:
-        value = {
+        value: _StoredOutcome = {
             "format": _FORMAT,
             "src": outcome.source.src,
             "dest": outcome.source.dest,

@@ -60,7 +60,7 @@ def _describe(path: str, root: str) -> File:
     return File(os.path.relpath(path, root), status.st_size if regular else 0, status.st_mtime_ns, regular)
 
 
-def take_fingerprint(src: str) -> dict:
+def take_fingerprint(src: str) -> streamed_output.FileState:
     """What tells one state of a folder from another without reading its files.
 
     Raises:

@@ -18,7 +18,9 @@ from dataclasses import dataclass, field, replace
 from typing import Callable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import optional_programs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import ItemRow, SourceFacts
 
 DECRYPTED = "decrypted"
 KEPT = "kept"
@@ -59,7 +61,7 @@ class Made:
     """
 
     source: Source
-    after: dict
+    after: FileState
     files: frozenset[str] = field(default=frozenset(), repr=False)
 
 
@@ -86,12 +88,17 @@ class Item:
     offset: int = -1
     signers: tuple[str, ...] = ()
 
-    def public(self) -> dict:
+    def public(self) -> ItemRow:
         """As it is reported: without what says nothing."""
         # A file name may be no UTF-8.
         name = self.name.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
-        row: dict = {"item": name, "status": self.status}
-        row.update({name: value for name in ("reason", "detail", "message_id") if (value := getattr(self, name))})
+        row: ItemRow = {"item": name, "status": self.status}
+        if self.reason:
+            row["reason"] = self.reason
+        if self.detail:
+            row["detail"] = self.detail
+        if self.message_id:
+            row["message_id"] = self.message_id
         if self.key_ids:
             row["key_ids"] = list(self.key_ids)
         if self.signers:
@@ -122,7 +129,7 @@ class Tally:
     src: str = ""
     line: Callable[[bytes], object] | None = None
     counts: dict[str, int] = field(default_factory=lambda: {DECRYPTED: 0, KEPT: 0, FAILED: 0})
-    failures: list[dict] = field(default_factory=list)
+    failures: list[ItemRow] = field(default_factory=list)
     key_ids: dict[str, int] = field(default_factory=dict)
     reasons: dict[str, int] = field(default_factory=dict)
     obstacles: int = 0
@@ -163,17 +170,21 @@ class Tally:
                     "because data would be lost. This is a defect: please report it"
                 )
 
-    def facts(self) -> dict:
+    def facts(self) -> SourceFacts:
         """For the result: counts, the keys that were used, the reasons of failures, and the first of these."""
-        missing = optional_programs.list_missing() if "DataUnsupported" in self.reasons else []
-        return {
-            **({"missing_programs": missing} if missing else {}),
+        facts: SourceFacts = {
             "items": sum(self.counts.values()),
-            **self.counts,
+            "decrypted": self.counts[DECRYPTED],
+            "kept": self.counts[KEPT],
+            "failed": self.counts[FAILED],
             "key_ids": dict(sorted(self.key_ids.items())),
             "reasons": dict(sorted(self.reasons.items())),
             "failures": self.failures,
         }
+        missing = optional_programs.list_missing() if "DataUnsupported" in self.reasons else []
+        if missing:
+            facts["missing_programs"] = missing
+        return facts
 
 
 class FileTally(Tally):

@@ -10,14 +10,24 @@ as many items as it did there. What the keys did counts, not which were offered:
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import DECRYPTED, FAILED, Item, Tally
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
 
 
-def require_no_loss(dest: str, earlier: Mapping, new: Tally | Item) -> None:
+class Origin(TypedDict, total=False):
+    """What is recorded about the output of one file; empty if nothing is."""
+
+    #: The number of items that each key decrypted.
+    key_ids: dict[str, int]
+    #: The digest of the source, if all of it was decrypted.
+    source: str
+
+
+def require_no_loss(dest: str, earlier: Origin | SourceFacts, new: Tally | Item) -> None:
     """Raise FileError if replacing an output could lose plaintext.
 
     Args:
@@ -35,13 +45,15 @@ def require_no_loss(dest: str, earlier: Mapping, new: Tally | Item) -> None:
         )
 
 
-def describe(item: Item, source: bytes) -> dict:
+def describe(item: Item, source: bytes) -> Origin:
     """What to record about the output of one item."""
-    whole = {"source": canonical.hash_bytes(source)} if item.status == DECRYPTED else {}
-    return {"key_ids": dict.fromkeys(item.key_ids, 1), **whole}
+    origin = Origin(key_ids=dict.fromkeys(item.key_ids, 1))
+    if item.status == DECRYPTED:
+        origin["source"] = canonical.hash_bytes(source)
+    return origin
 
 
-def find_decrypted(earlier: Mapping, item: Item, source: bytes) -> Item | None:
+def find_decrypted(earlier: Origin, item: Item, source: bytes) -> Item | None:
     """The item as an earlier run left it, if that run decrypted all of the same content."""
     if earlier.get("source") != canonical.hash_bytes(source):
         return None

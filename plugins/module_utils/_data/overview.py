@@ -12,7 +12,8 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Mapping, Sequence
-from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceRow
 
 _WIDTH = 100
 #: For each class of error: what it means, and what to do. Others are obstacles of the host, whose detail says it.
@@ -39,7 +40,7 @@ _OBSTACLE = (
 )
 
 
-def write_overview(rows: Sequence[Mapping[str, Any]], report: str | None, case: Mapping[str, str]) -> str:
+def write_overview(rows: Sequence[SourceRow], report: str | None, case: Mapping[str, str]) -> str:
     """The text.
 
     Args:
@@ -47,31 +48,34 @@ def write_overview(rows: Sequence[Mapping[str, Any]], report: str | None, case: 
         report: the file with every item, if there is one.
         case: what the recovery request says of it, by what that is; empty without a request.
     """
-    total = {name: sum(row[name] for row in rows) for name in ("items", "decrypted", "kept", "failed")}
-    readable = total["decrypted"] + total["kept"]
+    items = sum(row["items"] for row in rows)
+    decrypted = sum(row["decrypted"] for row in rows)
+    kept = sum(row["kept"] for row in rows)
+    failed = sum(row["failed"] for row in rows)
+    readable = decrypted + kept
     lines = [f"{name + ':':<9}{text}" for name, text in case.items()]
     lines += [""] if case else []
     lines += [
-        f"{readable:,} of {total['items']:,} messages and files can be read:",
-        f"{total['decrypted']:>9,}  were encrypted and are now decrypted",
-        f"{total['kept']:>9,}  were not encrypted",
+        f"{readable:,} of {items:,} messages and files can be read:",
+        f"{decrypted:>9,}  were encrypted and are now decrypted",
+        f"{kept:>9,}  were not encrypted",
         "",
-        f"{total['failed']:,} cannot be read." if total["failed"] else "Nothing is missing.",
+        f"{failed:,} cannot be read." if failed else "Nothing is missing.",
     ]
     lines += _explain_failures(rows)
-    if total["failed"]:
+    if failed:
         lines += ["", "Unreadable items are copied to the output unchanged, unless the details below say otherwise."]
     lines += ["", "Sources", "-------"]
     for row in rows:
         missing = f", {row['failed']:,} cannot be read" if row["failed"] else ""
         lines.append(f"{row['src']}: {row['items']:,}{missing}\n    in {row['dest']}")
-    if total["failed"]:
+    if failed:
         lines += ["", "What cannot be read", "-------------------", *_list_failures(rows)]
         lines += [f"Full list: {report}"] if report else []
     return "\n".join(lines) + "\n"
 
 
-def _explain_failures(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
     """Each reason with its number, the most frequent first."""
     counts: dict[tuple[str, str], int] = {}
     for row in rows:
@@ -84,7 +88,7 @@ def _explain_failures(rows: Sequence[Mapping[str, Any]]) -> list[str]:
     return lines
 
 
-def _list_failures(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+def _list_failures(rows: Sequence[SourceRow]) -> list[str]:
     lines = []
     for row in rows:
         for failure in row["failures"]:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, Tally
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
@@ -22,6 +22,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 EVERY = 5.0
 
 
+class _Position(TypedDict):
+    """Which source is being decrypted."""
+
+    sources: int
+    source: int
+    src: str
+    started: str
+
+
+class _SourceProgress(TypedDict, total=False):
+    """The progress within a source of many items; empty for other sources."""
+
+    bytes: int
+    size: int
+    items: int
+    failed: int
+
+
 class Progress:
     """The file ``progress-<process>.json`` in a folder; nothing at all when the folder is None."""
 
@@ -29,7 +47,7 @@ class Progress:
         self._path = None if folder is None else os.path.join(folder, f"progress-{os.getpid()}.json")
         self._next = time.monotonic() + EVERY
         self._written = False
-        self._facts: dict[str, Any] = {
+        self._facts: _Position = {
             "sources": sources,
             "source": 0,
             "src": "",
@@ -45,11 +63,13 @@ class Progress:
 
     def begin(self, src: str) -> None:
         """The next source is worked on."""
-        self._facts.update(source=self._facts["source"] + 1, src=src)
+        self._facts["source"] += 1
+        self._facts["src"] = src
 
     def items(self, count: int) -> None:
         """So many sources that are one file each are done."""
-        self._facts.update(source=self._facts["source"] + count, src="")
+        self._facts["source"] += count
+        self._facts["src"] = ""
         self._write({})
 
     def bytes_of(self, size: int, tally: Tally) -> Callable[[int], None]:
@@ -62,7 +82,7 @@ class Progress:
 
         return report
 
-    def _write(self, facts: dict) -> None:
+    def _write(self, facts: _SourceProgress) -> None:
         if self._path is None or time.monotonic() < self._next:
             return
         self._next = time.monotonic() + EVERY

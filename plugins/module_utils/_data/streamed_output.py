@@ -17,6 +17,7 @@ import hashlib
 import os
 import stat
 from collections.abc import Iterator, Sequence
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
@@ -24,6 +25,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_director
 
 _CHUNK = 1 << 20
 _READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
+
+
+class FileState(TypedDict, total=False):
+    """The metadata that shows whether a file or directory has changed; empty if there is none.
+
+    For a directory, ``size`` is the number of files, ``mtime`` a hash of their metadata, and ``inode`` is absent.
+    """
+
+    size: int
+    mtime: str
+    inode: str
 
 
 @contextlib.contextmanager
@@ -49,12 +61,12 @@ def opened(path: str) -> Iterator[int]:
         os.close(file)
 
 
-def state_of(descriptor: int) -> dict:
+def state_of(descriptor: int) -> FileState:
     """Size, time and inode of an open file: what tells one content from another without reading it."""
     return _describe_state(os.fstat(descriptor))
 
 
-def read_state_at(path: str) -> dict | None:
+def read_state_at(path: str) -> FileState | None:
     """As ``state_of``, of a regular file at a place, or None.
 
     Raises:
@@ -71,7 +83,7 @@ def read_state_at(path: str) -> dict | None:
     return _describe_state(status)
 
 
-def _describe_state(status: os.stat_result) -> dict:
+def _describe_state(status: os.stat_result) -> FileState:
     return {"size": status.st_size, "mtime": str(status.st_mtime_ns), "inode": str(status.st_ino)}
 
 
@@ -122,7 +134,7 @@ class Nowhere:
         self.size = 0
         self._digest = hashlib.sha256()
 
-    def finish(self) -> dict:
+    def finish(self) -> FileState:
         """Nothing is kept."""
         return {}
 
@@ -192,7 +204,7 @@ class Output(Nowhere):
         except OSError as error:
             raise explain_error(error, self.path) from error
 
-    def finish(self) -> dict:
+    def finish(self) -> FileState:
         """Put all of it on disk; the file's state, which a name does not change."""
         self._flush()
         try:

@@ -29,12 +29,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
     describe_failure,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mail_files, mbox
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
     DataError,
     DataTooLarge,
     FileError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
 
 #: Mail servers take no larger mails; several copies of one item are in memory at once. What is larger is done here.
 LARGEST = 128 << 20
@@ -59,9 +61,9 @@ class WholeFile:
     kind: str
     keys: Sequence[Decryptor]
     check_mode: bool
-    keep: Callable[[dict, dict], object]
-    is_ours: Callable[[dict], bool]
-    earlier: dict
+    keep: Callable[[FileState, FileState], object]
+    is_ours: Callable[[FileState], bool]
+    earlier: kept_plaintext.Origin | SourceFacts
 
 
 def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> bool:
@@ -93,7 +95,7 @@ def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> 
         return True
 
 
-def require_unchanged(path: str, before: dict, after: dict) -> None:
+def require_unchanged(path: str, before: FileState, after: FileState) -> None:
     """Raise FileError unless a source is after the work as it was before."""
     if before != after:
         raise FileError(f"{path}: it changed while it was read; stop what writes to it and run again")

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import Options
 
 
 @dataclass(frozen=True)
@@ -39,7 +40,7 @@ class Places:
     folder: str | None = None
 
 
-def read(params: dict) -> Places:
+def read(params: Options) -> Places:
     """The options that name places.
 
     Raises:
@@ -47,12 +48,15 @@ def read(params: dict) -> Places:
     """
     sources = []
     for number, item in enumerate(params["sources"]):
-        paths = [read_path(item[name], f"sources[{number}].{name}") for name in ("src", "dest")]
+        src = read_path(item["src"], f"sources[{number}].src")
+        dest = read_path(item["dest"], f"sources[{number}].dest")
         files = tuple(item.get("files") or ())
         if files and item["kind"] != "ntfs":
             raise OptionError(f"sources[{number}].files: applies only to an NTFS volume; set kind: ntfs")
-        sources.append(Source(paths[0], paths[1], item["kind"], files))
-    report, overview, seal = (params.get(name) for name in ("report", "overview", "seal"))
+        sources.append(Source(src, dest, item["kind"], files))
+    report = params.get("report")
+    overview = params.get("overview")
+    seal = params.get("seal")
     places = Places(
         sources,
         _receipts.choose_state_dir(params["state_dir"]),
@@ -75,14 +79,16 @@ def read_path(path: str, option: str) -> str:
     return "/" + os.path.normpath(path).lstrip("/")
 
 
-def _find_read(params: dict, places: Places) -> dict[str, str]:
+def _find_read(params: Options, places: Places) -> dict[str, str]:
     """Every place that nothing may be written to, with the option that names it."""
     places_ = {os.path.normpath(os.path.abspath(places.state_dir)): "state_dir"}
     named = [(f"keys[{number}]", item["key"]) for number, item in enumerate(params.get("keys") or ())]
     for number, item in enumerate(params.get("keys") or ()):
         named += [(f"keys[{number}].certificates", path) for path in item["certificates"]]
-    if params.get("seal"):
-        named += [(f"seal.{name}", params["seal"][name]) for name in ("signing_key", "signing_certificate")]
+    seal = params.get("seal")
+    if seal:
+        named.append(("seal.signing_key", seal["signing_key"]))
+        named.append(("seal.signing_certificate", seal["signing_certificate"]))
     # A key on a token, and a certificate as text, are no files.
     places_.update((os.path.normpath(path), option) for option, path in named if os.path.isabs(path))
     places_.update((source.src, f"sources[{number}].src") for number, source in enumerate(places.sources))

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as finished
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -85,7 +86,7 @@ class Report:
         if self._path and os.path.lexists(self._noted):
             safe_files.remove(self._noted)
 
-    def _read_state(self) -> dict | None:
+    def _read_state(self) -> FileState | None:
         state = streamed_output.read_state_at(self._path)
         if state is not None and state not in self._read_known():
             raise FileError(
@@ -94,7 +95,7 @@ class Report:
             )
         return state
 
-    def _read_known(self) -> list:
+    def _read_known(self) -> list[object]:
         existing = safe_files.read_existing(self._noted)
         if existing is None:
             return []
@@ -103,6 +104,6 @@ class Report:
         except FormatError:
             return []
 
-    def _note(self, states: list[dict]) -> None:
+    def _note(self, states: list[FileState]) -> None:
         safe_files.make_private_folder(os.path.dirname(self._noted))
         safe_files.replace(safe_files.NewFile(self._noted, canonical.dumps({"format": _FORMAT, "states": states})))

@@ -25,14 +25,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader, load_proven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
 
 
 @contextmanager
-def opened(items: Sequence[dict], lock_in: str | None = None) -> Iterator[list[Decryptor]]:
+def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[list[Decryptor]]:
     """The decryptors of the option ``keys``, in its order.
 
     Args:
-        items: ``{"key", "passphrase", "pin", "certificates": [path]}``.
         lock_in: as in ``card.opened``.
 
     Raises:
@@ -62,7 +62,7 @@ def opened(items: Sequence[dict], lock_in: str | None = None) -> Iterator[list[D
         yield [Decryptor(items[number]["key"], keys[number], certificates[number]) for number in sorted(keys)]
 
 
-def _read(item: dict, option: str, files: KeyReader, known: list[bytes]) -> Any:
+def _read(item: KeyItem, option: str, files: KeyReader, known: list[bytes]) -> Any:
     """The key; ``known`` gets its certificates in the same file."""
     try:
         key = files.load(item["key"], item["passphrase"])
@@ -74,7 +74,7 @@ def _read(item: dict, option: str, files: KeyReader, known: list[bytes]) -> Any:
         raise type(error)(f"{option}: {error}") from error
 
 
-def _check_options(item: dict, option: str) -> None:
+def _check_options(item: KeyItem, option: str) -> None:
     on_token = reference.is_token(item["key"])
     if on_token and item["passphrase"] is not None:
         raise OptionError(f"{option}.passphrase: the key is on a token, which takes a PIN: give pin")

@@ -29,9 +29,10 @@ def recover(job: Job, progress: Progress) -> None:
 
         folders_and_volumes.recover(job, progress)
         return
-    size = (streamed_output.read_state_at(source.src) or {"size": 0})["size"]
+    source_state = streamed_output.read_state_at(source.src)
+    size = source_state["size"] if source_state else 0
 
-    def is_ours(state: dict) -> bool:
+    def is_ours(state: streamed_output.FileState) -> bool:
         return earlier_outcomes.is_ours(job.state_dir, source, state)
 
     earlier = earlier_outcomes.read_facts(job.state_dir, source)

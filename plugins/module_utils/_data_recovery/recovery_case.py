@@ -24,7 +24,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_option import read_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as finished
@@ -51,7 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     lock_folder,
     read_private_key,
@@ -62,6 +62,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_certificate,
     key_id_of_private_key,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY, UsedKeyRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
     approved_keys,
     archived_certificates,
@@ -83,37 +85,41 @@ class _Keys:
     """What is decrypted with, and what the summary says about it."""
 
     decryptors: list[Decryptor]
-    used: list[dict]
+    used: list[UsedKeyRow]
     problems: list[str] = field(default_factory=list)
-    missing: list[dict] = field(default_factory=list)
+    missing: list[protocol.MissingKeyRow] = field(default_factory=list)
     request: open_requests.OpenRequest | None = None
 
 
-def run(task: HostTask, places: Places) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"keys": ...}`` as for ``opened_keys.open_key``; out: ``{"unclosed": bool, "summary": digest,
-    "keys": [{"key_id", "record", "group", "agents", "agent_ids"}], "failed": int}``.
-    """
+def run(task: HostTask[protocol.Options], places: Places) -> AnyFlowResult:
+    """See the module's docstring."""
     state_dir = places.state_dir
-    sources = places.sources
     request_id = task.params["request_id"]
     request_id = "" if request_id is None else check_id(request_id, "request_id")
-    if task.step == "layer_key":
-        return opened_keys.hand_out_layer_key(task)
-    if task.step == "close":
+    if task.step == LAYER_KEY.name:
+        return opened_keys.hand_out_layer_key(state_dir, request_id, task.read_relay(LAYER_KEY))
+    if task.step == CLOSE.name:
         open_requests.remove(state_dir, request_id)
         open_requests.remove_expired(state_dir, times.now())
         return FlowResult(False, [])
-    seal = _read_seal(task.params["seal"], places)  # 1
+    return _decrypt(task, places, request_id)
+
+
+def _decrypt(
+    task: HostTask[protocol.Options], places: Places, request_id: str
+) -> FlowResult[protocol.DecryptReply, protocol.Row]:
+    state_dir = places.state_dir
+    sources = places.sources
+    # This file runs only if there is a directory to seal, so the option is set.
+    seal = _read_seal(cast(protocol.SealOption, task.params["seal"]), places)  # 1
     own_request = open_requests.find(state_dir, request_id) if request_id else None
     if own_request is not None:
         _require_requester(own_request.request.requester_certificate, seal)
     if sealed_folder.is_sealed(seal.folder):
-        result = _report_sealed(seal, request_id, sources, own_request is not None)  # 2
+        sealed = _report_sealed(seal, request_id, sources, own_request is not None)  # 2
         if not task.check_mode:
             _forget(places)
-        return result
+        return sealed
     if sources:
         sealed_folder.check_free(seal.folder, [*(source.dest for source in sources), *_list_reports(places)])
     elif not task.check_mode:  # which asks then whether the keys come back, whatever an earlier run left
@@ -135,19 +141,21 @@ def run(task: HostTask, places: Places) -> FlowResult:
         sealed_outputs.require_made(seal.folder, work.made(), _list_reports(places))
         digest = sealed_folder.seal(seal.folder, inputs, case, seal.signing_key)  # 4
         _forget(places)
-    relay = {"unclosed": own_request is not None, "summary": digest, "keys": keys.used, "failed": case.failed}
+    relay = protocol.DecryptReply(unclosed=own_request is not None, summary=digest, keys=keys.used, failed=case.failed)
     warnings = [*result.warnings, *keys.problems]
     return FlowResult(True, result.results, result.diff, relay, warnings, {**result.extra, "summary": digest or None})
 
 
-def _open_keys(task: HostTask, state_dir: str, request_id: str, opened: contextlib.ExitStack) -> _Keys:
+def _open_keys(
+    task: HostTask[protocol.Options], state_dir: str, request_id: str, opened: contextlib.ExitStack
+) -> _Keys:
     if request_id:
         return _recover_keys(task, state_dir, request_id)
     # Not at the top: keys from a request need nothing of key files and tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
 
     lock_in = lock_folder(state_dir, task.check_mode)
-    return _read_keys_at_hand(opened.enter_context(decryption_keys.opened(task.params["keys"], lock_in)))
+    return _read_keys_at_hand(opened.enter_context(decryption_keys.opened(task.params["keys"] or [], lock_in)))
 
 
 def _forget(places: Places) -> None:
@@ -160,7 +168,7 @@ def _list_reports(places: Places) -> list[str]:
     return [path for path in (places.report, places.overview) if path]
 
 
-def _read_seal(options: dict, places: Places) -> _Seal:
+def _read_seal(options: protocol.SealOption, places: Places) -> _Seal:
     folder = str(places.folder)
     for source in places.sources:
         if not source.dest.startswith(folder + "/"):
@@ -187,7 +195,9 @@ def _require_requester(certificate: bytes, seal: _Seal) -> None:
         )
 
 
-def _report_sealed(seal: _Seal, request_id: str, sources: Sequence[Source], is_open: bool) -> FlowResult:
+def _report_sealed(
+    seal: _Seal, request_id: str, sources: Sequence[Source], is_open: bool
+) -> FlowResult[protocol.DecryptReply, protocol.Row]:
     try:
         # A requester's key is rotated in its time. Of a request, the event log knows which summary is the true one.
         verified = sealed_folder.verify(seal.folder, None if request_id else seal.certificate)
@@ -205,37 +215,49 @@ def _report_sealed(seal: _Seal, request_id: str, sources: Sequence[Source], is_o
         )
     signed_by = key_id_of_certificate(verified.signer)
     other = signed_by if signed_by != key_id_of_certificate(seal.certificate) else ""
-    relay = {"unclosed": is_open, "summary": verified.digest, "other_signer": other}
-    relay.update(keys=verified.summary["keys"], failed=verified.summary["failed"])
-    results = [{**rows[place], "changed": False} for place in wanted]
+    relay = protocol.DecryptReply(
+        unclosed=is_open,
+        summary=verified.digest,
+        other_signer=other,
+        keys=verified.summary["keys"],
+        failed=verified.summary["failed"],
+    )
+    results: list[protocol.Row] = [{**rows[place], "changed": False} for place in wanted]
     return FlowResult(False, results, relay=relay, extra={"summary": verified.digest})
 
 
 def _read_keys_at_hand(decryptors: list[Decryptor]) -> _Keys:
     """Keys that nobody had to approve."""
-    nobody = {"record": 0, "group": "", "agents": [], "agent_ids": []}
-    return _Keys(decryptors, [{"key_id": key.key_id, **nobody} for key in decryptors])
+    used = [UsedKeyRow(key_id=key.key_id, record=0, group="", agents=[], agent_ids=[]) for key in decryptors]
+    return _Keys(decryptors, used)
 
 
-def _recover_keys(task: HostTask, state_dir: str, request_id: str) -> _Keys:
+def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str) -> _Keys:
+    relay = task.read_relay(protocol.DECRYPT)
     opened = opened_keys.load_open(state_dir, request_id, [])
     keys = _Keys([], [], request=opened)
     failures: list[KeyopsError] = []
     for key_id in opened.request.key_ids:
         try:
-            if key_id not in task.relay["keys"]:
+            if key_id not in relay["keys"]:
                 raise RequestMismatch(
                     "the vault's copy of the recovery request was altered and does not include this key"
                 )
-            opened_key = opened_keys.open_key(key_id, opened, task.relay)
+            opened_key = opened_keys.open_key(key_id, opened, relay)
         except (RecoveryError, Refusal, FormatError) as error:
             failures.append(error)
             keys.missing.append({"key_id": key_id, "reason": type(error).__name__, "detail": str(error)})
             keys.problems.append(f"key {key_id[:16]}... was not recovered: {error}")
             continue
-        keys.decryptors.append(_make_decryptor(key_id, opened_key, task.relay["keys"][key_id]["records"]))
-        agents = {"agents": list(opened_key.agents), "agent_ids": list(opened_key.agent_ids)}
-        keys.used.append({"key_id": key_id, "record": opened_key.record.number, "group": opened_key.group, **agents})
+        keys.decryptors.append(_make_decryptor(key_id, opened_key, relay["keys"][key_id]["records"]))
+        used = UsedKeyRow(
+            key_id=key_id,
+            record=opened_key.record.number,
+            group=opened_key.group,
+            agents=list(opened_key.agents),
+            agent_ids=list(opened_key.agent_ids),
+        )
+        keys.used.append(used)
     if failures and (task.params["on_missing_key"] == "fail" or not keys.decryptors):
         raise failures[0]
     return keys
@@ -256,9 +278,13 @@ def _make_decryptor(key_id: str, opened_key: approved_keys.Opened, records: list
     return Decryptor(name, private_key, readable)
 
 
-def _describe_case(task: HostTask, result: FlowResult, keys: _Keys, seal: _Seal) -> sealed_folder.Case:
+def _describe_case(
+    task: HostTask[protocol.Options], result: FlowResult[None, protocol.Row], keys: _Keys, seal: _Seal
+) -> sealed_folder.Case:
     request = keys.request.request if keys.request else None
-    failures = [{"source": row["src"], **failure} for row in result.results for failure in row["failures"]]
+    failures: list[protocol.FailureRow] = [
+        {"source": row["src"], **failure} for row in result.results for failure in row["failures"]
+    ]
     return sealed_folder.Case(
         request_id=keys.request.request_id if keys.request else "",
         key_owner=request.key_owner if request else "",

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source, Tally
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 
 
 @dataclass
@@ -29,6 +30,6 @@ class Job:
     check_mode: bool
     state_dir: str
     tally: Tally
-    keep: Callable[[dict, dict], object]
+    keep: Callable[[FileState, FileState], object]
     changed: bool = False
     files: set[str] = field(default_factory=set)

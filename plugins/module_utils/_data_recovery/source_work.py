@@ -32,11 +32,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_sources, single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_places import Places
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_report import Report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, HostError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import Options, Row
 
 _SINGLES = ("message", "cms")
 #: Sources that are one file each: so many are decrypted together, and so many bytes of them are written together.
@@ -47,7 +49,7 @@ _MOST_WAITING = 64 << 20
 class Work:
     """All sources of a task: what is done, and what came of them."""
 
-    def __init__(self, task: HostTask, places: Places) -> None:
+    def __init__(self, task: HostTask[Options], places: Places) -> None:
         """
         Raises:
             FileError: something else is at the place of the report.
@@ -139,7 +141,7 @@ class Work:
                 "kept, and a recovery request stays open"
             )
 
-    def result(self) -> FlowResult:
+    def result(self) -> FlowResult[None, Row]:
         """What the module returns; the report is written here."""
         rows = [self._make_row(number) for number in range(len(self._sources))]
         warnings = [
@@ -174,11 +176,11 @@ class Work:
             return False  # one that may open more has been installed
         return set(self._key_ids) <= set(known.key_ids)
 
-    def _make_row(self, number: int) -> dict:
+    def _make_row(self, number: int) -> Row:
         done = self._done[number]
         source = done.source
-        place = {"src": source.src, "dest": source.dest, "kind": source.kind, "changed": number in self._changed}
-        return {**place, **done.facts}
+        changed = number in self._changed
+        return {"src": source.src, "dest": source.dest, "kind": source.kind, "changed": changed, **done.facts}
 
     # --- sources that are one file each ---
 
@@ -254,7 +256,13 @@ class Work:
             self._fail(number, source, error)
 
     def _keep(
-        self, number: int, source: Source, tally: Tally, items: streamed_output.Nowhere, before: dict, after: dict
+        self,
+        number: int,
+        source: Source,
+        tally: Tally,
+        items: streamed_output.Nowhere,
+        before: FileState,
+        after: FileState,
     ) -> None:
         self._done[number] = self._make_outcome(number, source, before, after, tally)
         if self._task.check_mode:
@@ -272,12 +280,20 @@ class Work:
         self._done[number] = self._make_outcome(number, source, {}, {}, tally, (line,))
 
     def _make_outcome(
-        self, number: int, source: Source, before: dict, after: dict, tally: Tally, lines: tuple[str, ...] = ()
+        self,
+        number: int,
+        source: Source,
+        before: FileState,
+        after: FileState,
+        tally: Tally,
+        lines: tuple[str, ...] = (),
     ) -> Done:
         self._obstacles.pop(number, None)
         if tally.obstacles:
             self._obstacles[number] = tally
-        facts = {**tally.facts(), **({"unwrapped": True} if self._unwraps else {})}
+        facts = tally.facts()
+        if self._unwraps:
+            facts["unwrapped"] = True
         return Done(source, before, after, () if tally.obstacles else self._key_ids, facts, lines)
 
     # --- the report ---
@@ -290,7 +306,7 @@ class Work:
         lines = (line for done in sources for line in earlier_outcomes.read_lines(self._state_dir, done))
         return self._report.update(list(map(self._lines_of, range(len(sources)))), lines, self._task.check_mode)
 
-    def _write_overview(self, rows: list[dict]) -> bool:
+    def _write_overview(self, rows: list[Row]) -> bool:
         if not self._overview.is_wanted:
             return False
         # Not at the top: few want it.

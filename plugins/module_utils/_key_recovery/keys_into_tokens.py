@@ -48,6 +48,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_halves,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import Wrapped
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
@@ -74,7 +76,7 @@ except ImportError as error:
 class _Place:
     """One item: where its key goes."""
 
-    item: dict = field(repr=False)
+    item: KeyItem = field(repr=False)
     uri: TokenUri
     token: OpenToken
 
@@ -91,7 +93,7 @@ class _Ready:
 class TokenPlaces:
     """The items of ``keys`` that are on tokens, until the tokens are closed."""
 
-    def __init__(self, items: list[dict], tokens: OpenTokens) -> None:
+    def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
         self._tokens = tokens
         self._places = {}
         for token in tokens.all:
@@ -237,7 +239,7 @@ class TokenPlaces:
 
 
 @contextmanager
-def opened(items: list[dict], lock_in: str | None) -> Iterator[TokenPlaces]:
+def opened(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenPlaces]:
     """The items of ``keys`` that are on tokens, with their tokens open.
 
     Args:
@@ -250,7 +252,7 @@ def opened(items: list[dict], lock_in: str | None) -> Iterator[TokenPlaces]:
         yield TokenPlaces(items, tokens)
 
 
-def ask_for(item: dict) -> Asked:
+def ask_for(item: TokenItem) -> Asked:
     """An item on a token; without a label it is looked for by its key ID."""
     named = uris.parse(item["key"])
     if named.label is not None or named.module_path is None or (named.token, named.serial) == (None, None):
@@ -271,7 +273,7 @@ def _is_part(item: TokenObject, place: _Place, key_id: str) -> bool:
     return leftovers.is_part(item) and item.object_id == _make_object_id(place, key_id).hex()
 
 
-def _make_name(item: dict) -> str:
+def _make_name(item: TokenItem) -> str:
     return f"{item['key']} ({item['key_id'][:16]}...)"
 
 

@@ -16,7 +16,6 @@ import contextlib
 import os
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     FrozenRefused,
@@ -25,8 +24,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
+    KeysRequest,
+    LayerKeyReply,
+    LayerKeyRequest,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, open_requests, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 
@@ -53,32 +58,25 @@ def load_open(state_dir: str, request_id: str, key_ids: list[str]) -> open_reque
     return opened
 
 
-def hand_out_layer_key(task: HostTask) -> FlowResult:
-    """The request's ML-KEM key, for the controller: it takes the layer off what the agents have released.
-
-    Relay in: ``{"secret": base64}``, 32 bytes of the controller; out: ``{"post_quantum_key": base64}``, encrypted with
-    them, since ``-vvv`` prints what a host returns. Empty where this host has no such request.
-    """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    opened = open_requests.find(state_dir, task.params["request_id"])
+def hand_out_layer_key(state_dir: str, request_id: str, relay: LayerKeyRequest) -> FlowResult[LayerKeyReply, None]:
+    """The request's ML-KEM key, for the controller: it takes the layer off what the agents have released."""
+    opened = open_requests.find(state_dir, request_id)
     if opened is None or not opened.post_quantum_key:
-        return FlowResult(False, [], relay={"post_quantum_key": ""})
+        return FlowResult(False, [], relay=LayerKeyReply(post_quantum_key=""))
     nonce = os.urandom(12)
-    sealed = AESGCM(canonical.decode(task.relay["secret"])).encrypt(nonce, opened.post_quantum_key, None)
-    return FlowResult(False, [], relay={"post_quantum_key": canonical.encode(nonce + sealed)})
+    sealed = AESGCM(canonical.decode(relay["secret"])).encrypt(nonce, opened.post_quantum_key, None)
+    return FlowResult(False, [], relay=LayerKeyReply(post_quantum_key=canonical.encode(nonce + sealed)))
 
 
 def open_key(
     key_id: str,
     opened: open_requests.OpenRequest,
-    relay: dict,
+    relay: KeysRequest,
     prove: Callable[[approved_keys.Wrapped, record.Record], None] | None = None,
 ) -> approved_keys.Opened:
     """One key of the request, opened with the shares of a quorum and proven to be the one that was asked for.
 
     Args:
-        relay: ``{"keys": {key ID: {"records": [base64], "sealed": {digest: base64}, "approvals": {agent ID: [base64]},
-            "frozen": str | None}}}``.
         prove: of ``approved_keys.Case``, for a key that goes into a token.
 
     Raises:
@@ -106,15 +104,16 @@ def open_key(
     )
 
 
-def require_agreed(opened: open_requests.OpenRequest | None, params: dict) -> None:
+def require_agreed(opened: open_requests.OpenRequest | None, params: key_recovery.Options) -> None:
     """Raise RequestMismatch where the keys are not those of the request: before a library is loaded or a key opened.
 
     A token must be one that the request names. With ``into``, every key that it asks for must have been brought.
     """
     if opened is None:
         return
-    require_places(opened, [item for item in params["keys"] if reference.is_token(item["key"])])
-    brought = {item["key_id"] for item in params["keys"]}
+    items = params["keys"] or []
+    require_places(opened, [item for item in items if reference.is_token(item["key"])])
+    brought = {item["key_id"] for item in items}
     left_out = [key_id for key_id in opened.request.key_ids if key_id not in brought]
     if params["into"] is not None and left_out:
         raise RequestMismatch(
@@ -123,7 +122,7 @@ def require_agreed(opened: open_requests.OpenRequest | None, params: dict) -> No
         )
 
 
-def require_places(opened: open_requests.OpenRequest, items: list[dict]) -> None:
+def require_places(opened: open_requests.OpenRequest, items: list[key_recovery.KeyItem]) -> None:
     """Raise RequestMismatch for a place that the agents did not see."""
     for item in items:
         requested = opened.request.place_of(item["key_id"])

@@ -22,6 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import IntoOption, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 
 #: Everybody may read certificates. An existing file keeps its own mode.
@@ -46,7 +48,7 @@ class Certificates:
         return [canonical.hash_bytes(certificate) for certificate in self.known]
 
 
-def find_missing_folder(into: dict | None) -> str:
+def find_missing_folder(into: IntoOption | None) -> str:
     """The folder that ``into`` names, when it has to be made; otherwise an empty text.
 
     Raises:
@@ -60,7 +62,7 @@ def find_missing_folder(into: dict | None) -> str:
     return "" if os.path.isdir(folder) else folder
 
 
-def check_target(path: str, options: dict, new_folder: str) -> None:
+def check_target(path: str, options: KeyItem, new_folder: str) -> None:
     """Raise FileError unless the file can be created; of a folder that is still to be made, only the owner counts."""
     if new_folder and os.path.dirname(path) == new_folder:
         file_owners.check_may_give(*file_owners.find_owner_ids(options["owner"], options["group"]))
@@ -68,7 +70,9 @@ def check_target(path: str, options: dict, new_folder: str) -> None:
         safe_files.check_target(path, options["owner"], options["group"])
 
 
-def gather(items: Sequence[dict], records: Mapping[str, Sequence[Record]], new_folder: str) -> dict[str, Certificates]:
+def gather(
+    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_folder: str
+) -> dict[str, Certificates]:
     """By key ID, what there is and what is to be written.
 
     Args:
@@ -80,7 +84,7 @@ def gather(items: Sequence[dict], records: Mapping[str, Sequence[Record]], new_f
         FileError: one cannot be written, or holds something else.
     """
     items = [{**item, "certificate": None} if key_bundles.is_wanted(item) else item for item in items]
-    places = [item[name] for item in items for name in ("certificates_path", "certificate") if item.get(name)]
+    places = [path for item in items for path in _find_paths(item).values()]
     keys = {item["key"] for item in items}
     if len({*places, *keys}) < len(places) + len(keys):
         raise OptionError(
@@ -89,29 +93,36 @@ def gather(items: Sequence[dict], records: Mapping[str, Sequence[Record]], new_f
     return {item["key_id"]: _gather_for_key(item, records.get(item["key_id"], ()), new_folder) for item in items}
 
 
-def _gather_for_key(item: dict, records: Sequence[Record], new_folder: str) -> Certificates:
+def _find_paths(item: KeyItem) -> dict[str, str]:
+    """Return the paths of the item's certificate files, by option."""
+    paths = {"certificates_path": item.get("certificates_path"), "certificate": item.get("certificate")}
+    return {option: path for option, path in paths.items() if path}
+
+
+def _gather_for_key(item: KeyItem, records: Sequence[Record], new_folder: str) -> Certificates:
     known = archived_certificates.list_of_key(records, item["key_id"])
-    for option in ("certificates_path", "certificate"):
-        if item.get(option) and not os.path.isabs(item[option]):
-            raise OptionError(f"{option}: {item[option]!r} is not an absolute path; begin it with /")
+    for option, path in _find_paths(item).items():
+        if not os.path.isabs(path):
+            raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
     files = []
     if item["certificates_path"]:
         seen = safe_files.read_existing(item["certificates_path"])
         existing = _read(seen, item["key_id"])
         wanted = archived_certificates.sort_newest_first({*known, *existing})
         if set(wanted) != set(existing):
-            files.append(_make_file(item, "certificates_path", wanted, seen, new_folder))
-    if item.get("certificate") and known and safe_files.read_existing(item["certificate"]) is None:
-        files.append(_make_file(item, "certificate", known[:1], None, new_folder))
+            files.append(_make_file(item, item["certificates_path"], wanted, seen, new_folder))
+    certificate_path = item.get("certificate")
+    if certificate_path and known and safe_files.read_existing(certificate_path) is None:
+        files.append(_make_file(item, certificate_path, known[:1], None, new_folder))
     return Certificates(known, tuple(files))
 
 
 def _make_file(
-    item: dict, option: str, wanted: Sequence[bytes], seen: safe_files.ExistingFile | None, new_folder: str
+    item: KeyItem, path: str, wanted: Sequence[bytes], seen: safe_files.ExistingFile | None, new_folder: str
 ) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
-    check_target(item[option], item, new_folder)
+    check_target(path, item, new_folder)
     protection = choose_next_protection(seen, None, item["owner"], item["group"], new_mode=_MODE, widest=0o777)
-    return safe_files.NewFile(item[option], archived_certificates.as_pem(wanted), **protection, inherits=True), seen
+    return safe_files.NewFile(path, archived_certificates.as_pem(wanted), **protection, inherits=True), seen
 
 
 def _read(seen: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
@@ -123,11 +134,12 @@ def _read(seen: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...
         raise FileError(f"certificates_path: {error}; it is left as it is, so name another file") from error
 
 
-def diff(certificates: Mapping[str, Certificates]) -> list[dict]:
+def diff(certificates: Mapping[str, Certificates]) -> list[Diff]:
     """Per file that is written, whose certificates it gets."""
     return [
         {
-            **dict.fromkeys(("before_header", "after_header"), file.path),
+            "before_header": file.path,
+            "after_header": file.path,
             "before": {"certificates_of": key_id if seen else None},
             "after": {"certificates_of": key_id},
         }

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import No
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, OpenTokens
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import ask_for
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 
 
@@ -41,7 +42,7 @@ class RequestToken:
 
 
 @contextmanager
-def opened(items: list[dict], lock_in: str | None) -> Iterator[RequestToken]:
+def opened(items: list[TokenItem], lock_in: str | None) -> Iterator[RequestToken]:
     """The token of the items of ``keys`` that go into one.
 
     Args:

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options that name a recovery agent's own keys. They mirror the argument specs in _options.py."""
+"""Declare the options that name a recovery agent's own keys, and what the controller relays to an agent.
+
+The options mirror the argument specs in _options.py.
+"""
 
 from __future__ import annotations
 
@@ -25,3 +28,17 @@ class AgentKeyOptions(PostQuantumKeyOptions):
     wrapping_key: str | None
     wrapping_key_passphrase: str | None
     wrapping_key_pin: str | None
+
+
+class RecordsAndShares(TypedDict):
+    """One key's revisions and one agent's encrypted shares of it, in base64. Relays map key IDs to these."""
+
+    records: list[str]
+    #: By digest.
+    shares: dict[str, str]
+
+
+class SharesRequest(TypedDict):
+    """A relay with an agent's shares, by key ID."""
+
+    keys: dict[str, RecordsAndShares]

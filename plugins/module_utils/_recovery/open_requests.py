@@ -13,6 +13,7 @@ from __future__ import annotations
 import datetime
 import os
 from dataclasses import dataclass, field
+from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -30,6 +31,19 @@ _SECOND_VERSION = "keyops-open-request/2"
 _FIELDS = {"envelope": str, "one_time_key": str, "recovered": list}
 _SECOND_FIELDS = {**_FIELDS, "post_quantum_key": str}
 _LIMIT = 1_000_000
+
+
+class _OptionalRequestFile(TypedDict, total=False):
+    post_quantum_key: str
+
+
+class _RequestFile(_OptionalRequestFile):
+    """The content of a request's file."""
+
+    format: str
+    envelope: str
+    one_time_key: str
+    recovered: list[str]
 
 
 @dataclass(frozen=True)
@@ -53,14 +67,15 @@ class OpenRequest:
 
 def save(state_dir: str, opened: OpenRequest) -> None:
     """Write the request's file, atomically and durably."""
-    value = {
+    value: _RequestFile = {
         "format": _VERSION,
         "envelope": canonical.encode(opened.envelope),
         "one_time_key": canonical.encode(opened.one_time_key),
         "recovered": sorted(opened.recovered),
     }
     if opened.post_quantum_key:
-        value.update(format=_SECOND_VERSION, post_quantum_key=canonical.encode(opened.post_quantum_key))
+        value["format"] = _SECOND_VERSION
+        value["post_quantum_key"] = canonical.encode(opened.post_quantum_key)
     folder = _find_folder(state_dir)
     safe_directories.make_folder(folder, 0o700)
     safe_files.replace(safe_files.NewFile(os.path.join(folder, opened.request_id + ".json"), canonical.dumps(value)))
@@ -107,11 +122,12 @@ def find(state_dir: str, request_id: str) -> OpenRequest | None:
         raise StateError(f"{path} is damaged ({error}): create a new request") from error
 
 
-def _read(content: bytes) -> dict:
+def _read(content: bytes) -> _RequestFile:
     try:
-        return canonical.load_object(content, _VERSION, _FIELDS)
+        value = canonical.load_object(content, _VERSION, _FIELDS)
     except UnknownVersion:
-        return canonical.load_object(content, _SECOND_VERSION, _SECOND_FIELDS)
+        value = canonical.load_object(content, _SECOND_VERSION, _SECOND_FIELDS)
+    return cast(_RequestFile, value)
 
 
 def is_open(state_dir: str, request_id: str) -> bool:

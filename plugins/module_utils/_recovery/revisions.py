@@ -19,6 +19,7 @@ import re
 from collections.abc import Iterator
 from functools import lru_cache
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ShareMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
@@ -31,8 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import could_agree
 
-_CURVES = ("ec-p256", "ec-p384", "ec-p521")
-_SIGNING = (*_CURVES, "ed25519", "ed448")
+_CURVES = tuple(curve.word for curve in _algorithms.CURVES.values() if curve.for_agents)
+_SIGNING = tuple(row.word for row in _algorithms.BY_WORD.values() if row.for_agents and row.signature_scheme)
 _MINIMUM_RSA_BITS = 2048
 
 

@@ -25,23 +25,25 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import Work
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY
 
 #: Seconds to wait for another run. It may take hours, so whoever waits gets an error instead.
 PATIENCE = 60.0
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
     places = data_places.read(task.params)  # 1
-    if task.check_mode or task.step in ("close", "layer_key"):  # nothing is written, or one file is removed
+    if task.check_mode or task.step in (CLOSE.name, LAYER_KEY.name):  # nothing is written, or one file is removed
         return _run(task, places)
     with file_locks.hold(places.state_dir, _list_outputs(task, places), PATIENCE, _explain_blocked, "data-"):  # 2
         return _run(task, places)
 
 
-def _run(task: HostTask, places: data_places.Places) -> FlowResult:
+def _run(task: HostTask[protocol.Options], places: data_places.Places) -> AnyFlowResult:
     if places.folder is not None:
         # Not at the top: who decrypts with keys at hand gets none of the code that opens archived ones.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import recovery_case
@@ -61,7 +63,7 @@ def _run(task: HostTask, places: data_places.Places) -> FlowResult:
         return work.result()
 
 
-def _list_outputs(task: HostTask, places: data_places.Places) -> list[str]:
+def _list_outputs(task: HostTask[protocol.Options], places: data_places.Places) -> list[str]:
     if places.folder is not None:
         request_id = task.params["request_id"]
         return [f"directory {places.folder}", *([f"request {request_id}"] if request_id else [])]

@@ -16,23 +16,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed impo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
 
-_REPORTED = ("request_id", "key_owner", "host", "reason", "created", "keys", "missing", "sources", "failures", "failed")
 
-
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     return FlowResult(False, [_look(item, state_dir) for item in task.params["folders"]])
 
 
-def _look(item: dict, state_dir: str) -> dict:
+def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
     folder = item["folder"]
     if not folder.startswith("/"):
         raise OptionError(f"folders: {folder!r} is not an absolute path; begin it with /")
-    nothing = dict.fromkeys((*_REPORTED, "outputs", "inputs", "signed_by", "summary", "request_open"))
-    row = {"folder": folder, "sealed": False, "sound": False, **nothing, "problems": []}
+    row = _make_unsealed_row(folder)
     if not sealed_folder.is_sealed(folder):
         return row
     certificate = read_certificate(item["signing_certificate"], "signing_certificate")
@@ -40,16 +38,49 @@ def _look(item: dict, state_dir: str) -> dict:
         verified = sealed_folder.verify(folder, certificate)
     except KeyopsError as error:
         return {**row, "sealed": True, "problems": [str(error)]}
+    summary = verified.summary
     return {
-        **row,
+        "folder": folder,
         "sealed": True,
         "sound": not verified.problems,
         "problems": list(verified.problems),
-        **{name: verified.summary[name] for name in _REPORTED},
-        "outputs": verified.summary["outputs"]["files"],
-        "inputs": verified.summary["inputs"]["files"],
+        "request_id": summary["request_id"],
+        "key_owner": summary["key_owner"],
+        "host": summary["host"],
+        "reason": summary["reason"],
+        "created": summary["created"],
+        "keys": summary["keys"],
+        "missing": summary["missing"],
+        "sources": summary["sources"],
+        "failures": summary["failures"],
+        "failed": summary["failed"],
+        "outputs": summary["outputs"]["files"],
+        "inputs": summary["inputs"]["files"],
         "signed_by": key_id_of_certificate(verified.signer),
         "summary": verified.digest,
-        "request_open": bool(verified.summary["request_id"])
-        and open_requests.is_open(state_dir, verified.summary["request_id"]),
+        "request_open": bool(summary["request_id"]) and open_requests.is_open(state_dir, summary["request_id"]),
+    }
+
+
+def _make_unsealed_row(folder: str) -> protocol.Row:
+    return {
+        "folder": folder,
+        "sealed": False,
+        "sound": False,
+        "problems": [],
+        "request_id": None,
+        "key_owner": None,
+        "host": None,
+        "reason": None,
+        "created": None,
+        "keys": None,
+        "missing": None,
+        "sources": None,
+        "failures": None,
+        "failed": None,
+        "outputs": None,
+        "inputs": None,
+        "signed_by": None,
+        "summary": None,
+        "request_open": None,
     }

@@ -16,6 +16,8 @@ Step ``decrypt``, for the purpose ``retire_revision``, also comes before: the ag
 
 from __future__ import annotations
 
+from typing import cast
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
     OptionError,
@@ -23,30 +25,32 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ShareMismatch,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent, personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
     key_id_of_private_key,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_approval as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proof import open_own_shares
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"envelope", "agents": {agent ID: signer ID}, "approvals": {agent ID: [base64]}}``: the agent as the
-    records of the targets name it; out: ``{"approvals": {agent ID: base64}}``.
-    """
-    if task.step == "check":
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """See the module's docstring."""
+    if task.step == protocol.CHECK.name:
         return _check_layers(task)
-    if task.step == "decrypt":
+    if task.step == protocol.DECRYPT.name:
         return _decrypt_new_shares(task)
+    return _approve(task)
+
+
+def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, None]:
     params = task.params
-    relay = task.relay
+    relay = task.read_relay(protocol.APPROVE)
     decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
     decision_statement.require_open(decision)
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
@@ -63,11 +67,11 @@ def run(task: HostTask) -> FlowResult:
             if not relay["approvals"].get(agent_id)
         }  # 3
     encoded = {agent_id: canonical.encode(envelope) for agent_id, envelope in signed.items()}
-    return FlowResult(bool(signed), [], relay={"approvals": encoded})
+    return FlowResult(bool(signed), [], relay=protocol.ApproveReply(approvals=encoded))
 
 
-def _check_layers(task: HostTask) -> FlowResult:
-    """Relay in: ``{"shares": {digest: base64}}``, the agent's shares with their layer.
+def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
+    """Verify that the agent's ML-KEM key decrypts the post-quantum layer of each relayed share.
 
     Raises:
         OptionError: the agent has no ML-KEM key here.
@@ -80,13 +84,13 @@ def _check_layers(task: HostTask) -> FlowResult:
             "key can decrypt. Give its path; if it is lost, have the agent replaced (docs/reference/agents.md)"
         )
     key = load()
-    for digest, text in task.relay["shares"].items():
+    for digest, text in task.read_relay(protocol.CHECK)["shares"].items():
         post_quantum_layer_open.remove_layer(canonical.decode(text), key, digest)
     return FlowResult(False, [])
 
 
-def _decrypt_new_shares(task: HostTask) -> FlowResult:
-    """Relay in: ``{"keys": {key ID: {"records", "shares"}}}``, as for agent_proof; out: ``{"agent_id"}``.
+def _decrypt_new_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.DecryptReply, protocol.ShareRow]:
+    """Verify that the agent can decrypt each relayed share.
 
     Raises:
         OptionError: the task names no encryption key.
@@ -94,12 +98,13 @@ def _decrypt_new_shares(task: HostTask) -> FlowResult:
     """
     if task.params["encryption_key"] is None:
         raise OptionError("encryption_key: is missing; this decision requires you to decrypt your new shares first")
-    with keys_of_agent.opened(task.params) as keys:
-        rows = [row for key_id, relayed in task.relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
+    relay = task.read_relay(protocol.DECRYPT)
+    with keys_of_agent.opened(cast(AgentKeyOptions, task.params)) as keys:
+        rows = [row for key_id, relayed in relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
     failed = [row for row in rows if row["problem"]]
     if failed:
         raise ShareMismatch(
             f"{len(failed)} of your new shares cannot be decrypted, so nothing was signed. The first is of the key "
             f"{failed[0]['key_id'][:16]}...: {failed[0]['problem']}. Tell the officer"
         )
-    return FlowResult(False, rows, relay={"agent_id": keys.agent_id})
+    return FlowResult(False, rows, relay=protocol.DecryptReply(agent_id=keys.agent_id))

@@ -25,20 +25,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_certificate,
     key_id_of_private_key,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head, check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"freezes": [base64], "records": [base64], "lifts": {agent ID: [base64]}, "head": {"number",
-    "digest"}}``; out: ``{"lifts": {agent ID: base64}}``, the newest revision's agent ID first.
-    """
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.LiftReply, protocol.LiftRow]:
+    """See the module's docstring."""
     params = task.params
-    relay = task.relay
+    relay = task.read_relay(protocol.LIFT)
     key_id = params["key_id"]
     freeze_id = params["freeze_id"]
     check_reason(params["reason"])
@@ -53,7 +51,7 @@ def run(task: HostTask) -> FlowResult:
         mine = _find_agent(records, params["agent"], key_id_of_private_key(signing_key))  # 2
         missing = [agent for agent in mine.values() if not has_voted(agent, poll)]
         signed = {agent.agent_id: _sign(params, agent.agent_id, relay["head"], signing_key) for agent in missing}  # 3
-    row = {
+    row: protocol.LiftRow = {
         "key_id": key_id,
         "freeze_id": freeze_id,
         "agent": params["agent"],
@@ -62,7 +60,7 @@ def run(task: HostTask) -> FlowResult:
         **_describe_key(records),
     }
     encoded = {agent_id: canonical.encode(envelope) for agent_id, envelope in signed.items()}
-    return FlowResult(bool(signed), [row], relay={"lifts": encoded})
+    return FlowResult(bool(signed), [row], relay=protocol.LiftReply(lifts=encoded))
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
@@ -97,7 +95,7 @@ def _find_agent(records: list[record.Record], name: str, signer: str) -> dict[st
     return mine
 
 
-def _sign(params: dict, agent_id: str, head: dict, signing_key: object) -> bytes:
+def _sign(params: protocol.Options, agent_id: str, head: LogHead, signing_key: object) -> bytes:
     lift = lifts.Lift(
         key_id=params["key_id"],
         freeze_id=params["freeze_id"],
@@ -109,7 +107,7 @@ def _sign(params: dict, agent_id: str, head: dict, signing_key: object) -> bytes
     return lift.sign(signing_key)
 
 
-def _freeze_row(entry: freeze.Freeze) -> dict:
+def _freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
     """Whoever freezes writes these texts, so they are made fit to be shown."""
     return {
         "number": entry.number,
@@ -119,7 +117,7 @@ def _freeze_row(entry: freeze.Freeze) -> dict:
     }
 
 
-def _describe_key(records: list[record.Record]) -> dict:
+def _describe_key(records: list[record.Record]) -> protocol.KeyDescription:
     """What the records say of the key; nothing vouches for it."""
     places = {(names.show(revision.host), names.show(revision.place)): None for revision in records}
     return {

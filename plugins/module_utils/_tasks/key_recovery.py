@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     check_new_passphrase,
@@ -54,6 +54,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
+    CLOSE,
+    LAYER_KEY,
+    KeysRequest,
+    LogHead,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, open_requests
 
 
@@ -63,39 +71,43 @@ class _Wanted:
 
     key_id: str
     path: str
-    options: dict = field(repr=False)
+    options: protocol.KeyItem = field(repr=False)
     present: bool = False
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"head": {"number", "digest"}, "keys": {key ID: {"records": [base64], "sealed": {digest: base64},
-    "approvals": {agent ID: [base64]}, "frozen": str | None}}}``; out: ``{"unclosed": [key ID]}``, what is back and not
-    yet noted as such.
-    """
-    if task.step == "layer_key":
-        return opened_keys.hand_out_layer_key(task)
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    for item in task.params["keys"]:
+    if task.step == LAYER_KEY.name:
+        return opened_keys.hand_out_layer_key(state_dir, task.params["request_id"], task.read_relay(LAYER_KEY))
+    for item in _list_items(task):
         _check_options(item)
     opened_keys.require_agreed(open_requests.find(state_dir, task.params["request_id"]), task.params)
     with _open_tokens(task, state_dir) as on_tokens:
         return _run(task, state_dir, on_tokens)
 
 
-def _check_options(item: dict) -> None:
+def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
+    """Return the items of ``keys``, which the controller sets even if the user gave only ``into``."""
+    return task.params["keys"] or []
+
+
+def _check_options(item: protocol.KeyItem) -> None:
     """Raise OptionError for an option of files beside a token, or of tokens beside a file."""
-    of_the_other = ("passphrase", "owner", "group") if reference.is_token(item["key"]) else ("pin", "extractable")
-    for option in of_the_other:
-        if item[option]:
+    of_the_other: dict[str, object]
+    if reference.is_token(item["key"]):
+        of_the_other = {"passphrase": item["passphrase"], "owner": item["owner"], "group": item["group"]}
+    else:
+        of_the_other = {"pin": item["pin"], "extractable": item["extractable"]}
+    for option, value in of_the_other.items():
+        if value:
             raise OptionError(f"{option}: it does not apply to {item['key']}; leave it out")
 
 
 @contextlib.contextmanager
-def _open_tokens(task: HostTask, state_dir: str) -> Iterator[Any]:
+def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Any]:
     """The items that are on tokens (``keys_into_tokens.TokenPlaces``), or None when all are files."""
-    items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
+    items = [item for item in _list_items(task) if reference.is_token(item["key"])]
     if not items:
         yield None
         return
@@ -106,23 +118,30 @@ def _open_tokens(task: HostTask, state_dir: str) -> Iterator[Any]:
         yield on_tokens
 
 
-def _run(task: HostTask, state_dir: str, on_tokens: Any) -> FlowResult:
+def _run(task: HostTask[protocol.Options], state_dir: str, on_tokens: Any) -> AnyFlowResult:
     new_folder = recovered_certificates.find_missing_folder(task.params["into"])
-    wanted = [_read_item(item, on_tokens, new_folder) for item in _require_unique(task.params["keys"])]
-    if task.step == "close":
+    wanted = [_read_item(item, on_tokens, new_folder) for item in _require_unique(_list_items(task))]
+    if task.step == CLOSE.name:
         _close(state_dir, task.params["request_id"], {item.key_id for item in wanted if item.present}, on_tokens)
         return FlowResult(False, [])
+    return _recover(task, state_dir, wanted, new_folder, on_tokens)
+
+
+def _recover(
+    task: HostTask[protocol.Options], state_dir: str, wanted: list[_Wanted], new_folder: str, on_tokens: Any
+) -> FlowResult[protocol.RecoverReply, protocol.Row]:
+    request = task.read_relay(protocol.RECOVER)
     missing = [item for item in wanted if not item.present]
-    encoded_records = {item.key_id: task.relay["keys"][item.key_id]["records"] for item in wanted}
+    encoded_records = {item.key_id: request["keys"][item.key_id]["records"] for item in wanted}
     records = {key_id: opened_keys.parse_records(texts, key_id) for key_id, texts in encoded_records.items()}
-    certificates = recovered_certificates.gather(task.params["keys"], records, new_folder)
+    certificates = recovered_certificates.gather(_list_items(task), records, new_folder)
     opened, refused = _open_all(state_dir, task, missing, on_tokens) if missing else ({}, {})
     if refused and len(refused) == len(wanted):
         raise next(iter(refused.values()))
     missing = [item for item in missing if item.key_id in opened]
     certificates.update(dict.fromkeys(refused, recovered_certificates.Certificates()))
     if not task.check_mode:
-        receipts = [_make_receipt(opened[item.key_id], task.relay["head"]) for item in missing]
+        receipts = [_make_receipt(opened[item.key_id], request["head"]) for item in missing]
         _write_receipts(state_dir, receipts, [item.options["key"] for item in missing])  # 5
         if new_folder:
             safe_files.make_private_folder(new_folder)
@@ -132,7 +151,7 @@ def _run(task: HostTask, state_dir: str, on_tokens: Any) -> FlowResult:
                 on_tokens.write(item.key_id)
         recovered_certificates.write(certificates)
     back = {item.key_id for item in wanted} - set(refused)
-    relay = {"unclosed": opened_keys.list_unclosed(state_dir, task.params["request_id"], back)}
+    relay = protocol.RecoverReply(unclosed=opened_keys.list_unclosed(state_dir, task.params["request_id"], back))
     results = [
         _make_row(item, opened.get(item.key_id), certificates[item.key_id], refused.get(item.key_id)) for item in wanted
     ]
@@ -150,23 +169,24 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], keys: list[str]) ->
 
 
 def _open_all(
-    state_dir: str, task: HostTask, missing: list[_Wanted], on_tokens: Any
+    state_dir: str, task: HostTask[protocol.Options], missing: list[_Wanted], on_tokens: Any
 ) -> tuple[dict[str, approved_keys.Opened], dict[str, KeyopsError]]:
     """By key ID, what was opened, and why the others were not."""
     key_ids = [item.key_id for item in missing]
     opened_request = opened_keys.load_open(state_dir, task.params["request_id"], key_ids)  # 2
     opened_keys.require_places(opened_request, [item.options for item in missing])
+    relay = task.read_relay(protocol.RECOVER)
     opened: dict[str, approved_keys.Opened] = {}
     refused: dict[str, KeyopsError] = {}
     for item in missing:
         try:
-            opened[item.key_id] = _open(item, opened_request, task.relay, on_tokens)  # 3, 4
+            opened[item.key_id] = _open(item, opened_request, relay, on_tokens)  # 3, 4
         except (RecoveryError, FrozenRefused, FormatError, KeyUnreadable) as error:
             refused[item.key_id] = error
     return opened, refused
 
 
-def _require_unique(items: list[dict]) -> list[dict]:
+def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
     # Several keys may name the same token: without a label, each gets the one that it had.
     paths = [item["key"] for item in items if not reference.is_token(item["key"])]
     if len(set(paths)) != len(paths) or len({item["key_id"] for item in items}) != len(items):
@@ -174,7 +194,7 @@ def _require_unique(items: list[dict]) -> list[dict]:
     return items
 
 
-def _read_item(item: dict, on_tokens: Any, new_folder: str) -> _Wanted:
+def _read_item(item: protocol.KeyItem, on_tokens: Any, new_folder: str) -> _Wanted:
     key_id = check_id(item["key_id"], "key_id")
     if reference.is_token(item["key"]):
         return _Wanted(key_id, "", item, present=on_tokens.has_key(key_id))
@@ -216,7 +236,7 @@ def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
         raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
 
 
-def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: dict, on_tokens: Any) -> approved_keys.Opened:
+def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: KeysRequest, on_tokens: Any) -> approved_keys.Opened:
     prove = None if item.path else functools.partial(on_tokens.prove, item.key_id, opened.request)
     recovered = opened_keys.open_key(item.key_id, opened, relay, prove)
     if not item.path and recovered.key is not None:
@@ -247,7 +267,7 @@ def _write(
             raise KeyExists(f"{item.path} was written by another process meanwhile: run again")
 
 
-def _make_receipt(opened: approved_keys.Opened, head: dict) -> Receipt:
+def _make_receipt(opened: approved_keys.Opened, head: LogHead) -> Receipt:
     recorded = opened.record
     return Receipt(recorded.key_id, recorded.usage, recorded.sealed_key, head["number"], head["digest"])
 
@@ -275,12 +295,22 @@ def _make_row(
     opened: approved_keys.Opened | None,
     certificates: recovered_certificates.Certificates,
     refused: KeyopsError | None,
-) -> dict:
-    row = {"key": item.options["key"], "key_id": item.key_id, "certificates": certificates.digests}
-    row["changed"] = opened is not None or bool(certificates.files)
-    row["refusal"] = {"class": type(refused).__name__, "message": str(refused)} if refused else None
+) -> protocol.Row:
+    row: protocol.Row = {
+        "key": item.options["key"],
+        "key_id": item.key_id,
+        "certificates": certificates.digests,
+        "changed": opened is not None or bool(certificates.files),
+        "refusal": {"class": type(refused).__name__, "message": str(refused)} if refused else None,
+        "group": None,
+        "agents": [],
+        "agent_ids": [],
+        "record": None,
+        "usage": None,
+        "problems": [],
+    }
     if opened is None:
-        return {**row, "group": None, "agents": [], "agent_ids": [], "record": None, "usage": None, "problems": []}
+        return row
     return {
         **row,
         "group": opened.group,
@@ -292,10 +322,11 @@ def _make_row(
     }
 
 
-def _diff(missing: list[_Wanted]) -> list[dict]:
+def _diff(missing: list[_Wanted]) -> list[Diff]:
     return [
         {
-            **dict.fromkeys(("before_header", "after_header"), item.path or item.options["key"]),
+            "before_header": item.path or item.options["key"],
+            "after_header": item.path or item.options["key"],
             "before": {"key_id": None},
             "after": {"key_id": item.key_id},
         }

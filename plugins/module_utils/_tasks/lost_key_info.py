@@ -9,41 +9,49 @@ A key whose private half is damaged is not whole, whatever its public half says.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as inspection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 
 
-def run(task: HostTask) -> FlowResult:
-    """A row ``{"key", "exists", "key_id", "problem"}`` for each item of ``keys``.
-
-    Relay in: key references. Relay out: ``{"receipted": {key reference: key ID}, "requests": [{"request_id",
-    "key_ids", "expires"}]}``: what the receipts expect at those references, and the open requests.
-    """
-    looked = private_key_info.run(
-        replace(task, params={**task.params, "search": None, "tokens": [], "authorized_keys": []})
-    )
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, protocol.InspectRow]:
+    """Return a row for each item of ``keys``, what the receipts expect, and the pending recovery requests."""
+    looked = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
     rows = [_make_row(item, row) for item, row in zip(task.params["keys"], looked.results)]
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     open_ones, warnings = open_requests.load_all(state_dir)
     now = times.now()
-    still_open = [
+    still_open: list[protocol.PendingRequest] = [
         {"request_id": request.request_id, "key_ids": list(request.request.key_ids), "expires": request.request.expires}
         for request in open_ones
         if now < times.parse(request.request.expires)
     ]
-    relay = {"requests": still_open, "receipted": _receipts.read_expected(state_dir, task.relay)}
+    references = task.read_relay(protocol.INSPECT)
+    receipted = _receipts.read_expected(state_dir, references)
+    relay = protocol.InspectReply(requests=still_open, receipted=receipted)
     return FlowResult(False, rows, relay=relay, warnings=warnings)
 
 
-def _make_row(item: dict, row: dict) -> dict:
+def _build_inspection_options(params: protocol.Options) -> inspection.Options:
+    """Return the options with which private_key_info inspects the named keys and searches nothing."""
+    return {
+        "state_dir": params["state_dir"],
+        "keys": [{**item, "usage": None, "certificate": None, "certificates": []} for item in params["keys"]],
+        "search": None,
+        "tokens": [],
+        "authorized_keys": [],
+        "spool": False,
+    }
+
+
+def _make_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectRow:
     problem = row["error"]["message"] if row["error"] else None
     if row["key_id"] and not problem and not reference.is_token(item["key"]):
         try:

@@ -35,35 +35,38 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LogHead, RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
+#: The released shares of one key, the revisions that they belong to, and why other revisions were skipped.
+_Released = tuple[list[approvals.ReleasedShare], list[record.Record], list[KeyopsError]]
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
 
-    Relay in: ``{"envelope", "head": {"number", "digest"}, "keys": {key ID: {"records": [base64], "shares": {digest:
-    base64}, "approvals": {agent ID: [base64]}, "frozen": str | None}}}``; out: ``{"approvals": {key ID: {"agent_id",
-    "envelope"}}}``.
-    """
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, protocol.Row]:
+    """See the module's docstring."""
     params = task.params
     with keys_of_agent.opened(params) as keys:
         return _approve(task, keys)
 
 
-def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
+def _approve(
+    task: HostTask[protocol.Options], keys: release.AgentKeys
+) -> FlowResult[protocol.ApproveReply, protocol.Row]:
     params = task.params
-    request = _verify_request(params, task.relay, keys)
-    released, refused = _release_each(task.relay["keys"], keys, request)
+    relay = task.read_relay(protocol.APPROVE)
+    request = _verify_request(params, relay, keys)
+    released, refused = _release_each(relay["keys"], keys, request)
     request, without_layer = _require_library(request)
-    signed = {}
-    results = []
-    head = task.relay["head"]
+    signed: dict[str, protocol.SignedApproval] = {}
+    results: list[protocol.Row] = []
+    head = relay["head"]
     for key_id, (shares, sound, problems) in released.items():
-        present = _has_approved(task.relay["keys"][key_id], params["request_id"], key_id, keys, shares)
+        present = _has_approved(relay["keys"][key_id], params["request_id"], key_id, keys, shares)
         if not present:
             layered = release.add_layers(shares, request)
             envelope = _sign(params["request_id"], key_id, keys, layered, head)
@@ -73,17 +76,19 @@ def _approve(task: HostTask, keys: release.AgentKeys) -> FlowResult:
         )
     for key_id, error in refused.items():
         results.append({**_make_row(key_id, keys, [], [error], False), **_describe_key([], request, key_id)})
-    extra = {
+    extra: protocol.ReturnValues = {
         "request_id": params["request_id"],
         "key_owner": request.key_owner,
         "reason": request.reason,
         "host": request.host,
         "requester": requests.describe_requester(request.requester_certificate),
-        "unreleased": [str(error) for key_id, error in refused.items() if _is_own(task.relay["keys"], key_id, keys)],
+        "unreleased": [str(error) for key_id, error in refused.items() if _is_own(relay["keys"], key_id, keys)],
     }
     results.sort(key=lambda row: str(row["key_id"]))
     warnings = [*without_layer, *(f"not approved: {error}" for error in refused.values())]
-    return FlowResult(bool(signed), results, relay={"approvals": signed}, warnings=warnings, extra=extra)
+    return FlowResult(
+        bool(signed), results, relay=protocol.ApproveReply(approvals=signed), warnings=warnings, extra=extra
+    )
 
 
 def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
@@ -99,7 +104,9 @@ def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[st
     return request, []
 
 
-def _verify_request(params: dict, relay: dict, keys: release.AgentKeys) -> RecoveryRequest:
+def _verify_request(
+    params: protocol.Options, relay: protocol.ApproveRequest, keys: release.AgentKeys
+) -> RecoveryRequest:
     request = requests.verify(canonical.decode(relay["envelope"]), params["request_id"])  # 1, 2
     requests.require_open(request, times.now())  # 2
     if request.key_owner != params["expected_owner"]:  # 3
@@ -111,14 +118,16 @@ def _verify_request(params: dict, relay: dict, keys: release.AgentKeys) -> Recov
     return request
 
 
-def _release_each(relayed: dict, keys: release.AgentKeys, request: RecoveryRequest) -> tuple[dict, dict]:
+def _release_each(
+    relayed: dict[str, RelayedKey], keys: release.AgentKeys, request: RecoveryRequest
+) -> tuple[dict[str, _Released], dict[str, KeyopsError]]:
     """By key ID what is released, and why nothing is.
 
     Raises:
         FrozenRefused: a key is frozen; then nothing is released.
         RecoveryError, FormatError: the gravest of all, when there is nothing to release at all.
     """
-    released: dict[str, tuple] = {}
+    released: dict[str, _Released] = {}
     refused: dict[str, KeyopsError] = {}
     for key_id in request.key_ids:
         try:
@@ -130,7 +139,7 @@ def _release_each(relayed: dict, keys: release.AgentKeys, request: RecoveryReque
     return released, refused
 
 
-def _release(key_id: str, relayed: dict | None, keys: release.AgentKeys, request: RecoveryRequest) -> tuple:
+def _release(key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, request: RecoveryRequest) -> _Released:
     if relayed is None or not relayed["records"]:
         raise RecoveryError(f"the vault has no record of key {key_id}: it was never archived there")
     if relayed["frozen"]:  # 5
@@ -155,9 +164,10 @@ def _read_records(texts: list[str], key_id: str) -> tuple[list[record.Record], l
     return records, problems
 
 
-def _is_own(relayed: dict, key_id: str, keys: release.AgentKeys) -> bool:
+def _is_own(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys) -> bool:
     """Whether a record of the key has this agent."""
-    records = _read_records(relayed.get(key_id, {}).get("records", []), key_id)[0]
+    texts = relayed[key_id].get("records", []) if key_id in relayed else []
+    records = _read_records(texts, key_id)[0]
     return any(agent.agent_id == keys.agent_id for each in records for group in each.groups for agent in group.agents)
 
 
@@ -171,7 +181,9 @@ def _choose_gravest(problems: list[KeyopsError]) -> KeyopsError:
     return ([error for error in problems if not isinstance(error, AgentUnknown)] or problems)[-1]
 
 
-def _has_approved(relayed: dict, request_id: str, key_id: str, keys: release.AgentKeys, shares: list) -> bool:
+def _has_approved(
+    relayed: RelayedKey, request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare]
+) -> bool:
     """Whether this agent's newest approval in the vault verifies and releases the same shares already."""
     wanted = sorted(_list_released(share) for share in shares)
     for text in relayed["approvals"].get(keys.agent_id, [])[-1:]:
@@ -187,16 +199,18 @@ def _has_approved(relayed: dict, request_id: str, key_id: str, keys: release.Age
     return False
 
 
-def _allows_file(keys: release.AgentKeys, shares: list) -> bool:
+def _allows_file(keys: release.AgentKeys, shares: list[approvals.ReleasedShare]) -> bool:
     """What the approval says of a file: nothing, where no key is from a token."""
     return keys.allow_file and any(share.wrapped_key for share in shares)
 
 
-def _list_released(share: approvals.ReleasedShare) -> tuple:
+def _list_released(share: approvals.ReleasedShare) -> tuple[str, str, bool]:
     return share.group, share.sealed_key, bool(share.wrapped_key)
 
 
-def _sign(request_id: str, key_id: str, keys: release.AgentKeys, shares: list, head: dict) -> bytes:
+def _sign(
+    request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare], head: LogHead
+) -> bytes:
     approval = approvals.Approval(
         request_id=request_id,
         key_id=key_id,
@@ -209,7 +223,7 @@ def _sign(request_id: str, key_id: str, keys: release.AgentKeys, shares: list, h
     return approval.sign(keys.signing_key)  # 7
 
 
-def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: str) -> dict:
+def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: str) -> protocol.KeyDescription:
     """What the key is for, where it was, from the revisions whose shares are released, and where it is to go.
 
     The share vouches for the usage. Nothing vouches for the place: it is made fit to be shown, and no more.
@@ -222,7 +236,13 @@ def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: 
     }
 
 
-def _make_row(key_id: str, keys: release.AgentKeys, shares: list, problems: list, changed: bool) -> dict:
+def _make_row(
+    key_id: str,
+    keys: release.AgentKeys,
+    shares: list[approvals.ReleasedShare],
+    problems: list[KeyopsError],
+    changed: bool,
+) -> protocol.ApprovalFacts:
     return {
         "key_id": key_id,
         "agent": keys.name,

@@ -36,6 +36,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_certificate,
     key_id_of_private_key,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     check_signs,
@@ -51,23 +53,20 @@ except ImportError as error:
     note_missing_library(error)
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring.
-
-    Relay in: ``{"host": str, "post_quantum_key": {"private", "public"} | None}``, a new ML-KEM key of the controller;
-    out: ``{"envelope": base64}``.
-    """
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, protocol.Row]:
+    """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     try:
         return _ask(task, state_dir)
     except KeyNotFound as error:  # the requester's, which an earlier task may be to make
         _predictions.presume(error)
-        _read_request(task.params, task.relay["host"], b"")
+        _read_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")
         return _make_result(None, True, state_dir, [])
 
 
-def _ask(task: HostTask, state_dir: str) -> FlowResult:
+def _ask(task: HostTask[protocol.Options], state_dir: str) -> FlowResult[protocol.CreateReply, protocol.Row]:
     params = task.params
+    relay = task.read_relay(protocol.CREATE)
     # The token that keys go to comes first: its lock is taken before any library looks at its tokens.
     lock_in = lock_folder(state_dir, task.check_mode)
     with (
@@ -75,24 +74,27 @@ def _ask(task: HostTask, state_dir: str) -> FlowResult:
         personal_keys.opened(params, ("signing_key",), lock_in) as (signing_key,),
     ):
         certificate = _read_certificate(params["signing_certificate"], signing_key)
-        wanted = _read_request(params, task.relay["host"], certificate)
+        wanted = _read_request(params, relay["host"], certificate)
         if not task.check_mode:
             open_requests.remove_expired(state_dir, times.now())
         existing = _find(state_dir, wanted, token)
-        layer_key = task.relay.get("post_quantum_key")
+        layer_key = relay.get("post_quantum_key")
         made = existing if existing or task.check_mode else _make(state_dir, wanted, signing_key, token, layer_key)
     other_end = [] if existing is None else _warn_of_other_end(existing.request, wanted, params["expires_in"])
     return _make_result(made, existing is None, state_dir, other_end)
 
 
 @contextlib.contextmanager
-def _open_token(task: HostTask, state_dir: str) -> Iterator[Any]:
+def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Any]:
     """The token that keys go to (``token_request_key.RequestToken``), or None when all go into files."""
-    items = [item for item in task.params["keys"] if item["key"] and reference.is_token(item["key"])]
-    for item in task.params["keys"]:
-        if item["key"] and item not in items:
+    items = []
+    for item in task.params["keys"] or []:
+        if item["key"] and reference.is_token(item["key"]):
+            items.append(TokenItem(key_id=item["key_id"], key=item["key"], pin=item["pin"]))
+            continue
+        if item["key"]:
             reference.parse_path(item["key"])
-        if item["pin"] is not None and item not in items:
+        if item["pin"] is not None:
             raise OptionError(f"pin: key {item['key_id'][:16]}... is recovered into a file, not a token; leave it out")
     if not items:
         yield None
@@ -104,8 +106,8 @@ def _open_token(task: HostTask, state_dir: str) -> Iterator[Any]:
         yield token
 
 
-def _read_request(params: dict, host: str, certificate: bytes) -> RecoveryRequest:
-    places = {check_id(item["key_id"], "key_id"): item["key"] or "" for item in params["keys"]}
+def _read_request(params: protocol.Options, host: str, certificate: bytes) -> RecoveryRequest:
+    places = {check_id(item["key_id"], "key_id"): item["key"] or "" for item in params["keys"] or []}
     key_ids = tuple(sorted(places))
     if not params["reason"].strip():
         raise OptionError("reason: is empty; give a reason, because the agents base their decision on it")
@@ -131,7 +133,7 @@ def _read_request(params: dict, host: str, certificate: bytes) -> RecoveryReques
 
 
 def _find(state_dir: str, wanted: RecoveryRequest, token: Any) -> open_requests.OpenRequest | None:
-    def essence(request: RecoveryRequest) -> tuple:
+    def essence(request: RecoveryRequest) -> tuple[object, ...]:
         about = (request.key_ids, request.key_owner, request.host, request.reason, request.places)
         return (*about, request.requester_certificate)
 
@@ -157,7 +159,11 @@ def _warn_of_other_end(taken: RecoveryRequest, wanted: RecoveryRequest, expires_
 
 
 def _make(
-    state_dir: str, wanted: RecoveryRequest, signing_key: object, token: Any, layer_key: dict | None
+    state_dir: str,
+    wanted: RecoveryRequest,
+    signing_key: object,
+    token: Any,
+    layer_key: protocol.PostQuantumKeyPair | None,
 ) -> open_requests.OpenRequest:
     one_time_key = ec.generate_private_key(ec.SECP384R1())
     spki = one_time_key.public_key().public_bytes(
@@ -190,12 +196,12 @@ def _read_certificate(text: str, signing_key: object) -> bytes:
 
 def _make_result(
     opened: open_requests.OpenRequest | None, changed: bool, state_dir: str, other_end: list[str]
-) -> FlowResult:
+) -> FlowResult[protocol.CreateReply, protocol.Row]:
     dummy, unreadable = open_requests.load_all(state_dir)
     warnings = [*unreadable, *other_end]
     if opened is None:
         return FlowResult(changed, [], warnings=warnings, extra={"request_id": None, "expires": None})
-    results = [{"key_id": key_id} for key_id in opened.request.key_ids]
-    extra = {"request_id": opened.request_id, "expires": opened.request.expires}
-    relay = {"envelope": canonical.encode(opened.envelope)}
+    results = [protocol.Row(key_id=key_id) for key_id in opened.request.key_ids]
+    extra = protocol.ReturnValues(request_id=opened.request_id, expires=opened.request.expires)
+    relay = protocol.CreateReply(envelope=canonical.encode(opened.envelope))
     return FlowResult(changed, results, relay=relay, warnings=warnings, extra=extra)

@@ -11,13 +11,15 @@ with the agent ID beside it, since a name in a record is no more than a claim.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Iterable, Sequence
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -25,11 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _OPENED = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
 
 
-def list_event_keys(opened: Sequence[dict], known: VaultContents) -> list[tuple[str, str]]:
+def list_event_keys(opened: Sequence[object], known: VaultContents) -> list[tuple[str, str]]:
     """The pairs of an event, in the order of ``opened``.
 
     Args:
-        opened: of a host, ``{"key_id", "record", "group", "agents", "agent_ids"}`` of each key that was opened.
+        opened: of a host, a ``UsedKeyRow`` for each key that was opened; not validated yet.
         known: what the vault has about the keys that were asked for.
 
     Raises:
@@ -38,20 +40,21 @@ def list_event_keys(opened: Sequence[dict], known: VaultContents) -> list[tuple[
     """
     for claim in opened:
         canonical.check_fields(claim, _OPENED, "a recovered key")
-    key_ids = [claim["key_id"] for claim in opened]
+    claims = cast(Sequence[UsedKeyRow], opened)
+    key_ids = [claim["key_id"] for claim in claims]
     if len(set(key_ids)) != len(key_ids):
         raise FormatError("the host reported a key twice")
     require_among(key_ids, known.keys)
-    return [(claim["key_id"], _describe(claim, known)) for claim in opened]
+    return [(claim["key_id"], _describe(claim, known)) for claim in claims]
 
 
-def require_among(named: Iterable[Any], key_ids: Collection[str]) -> None:
+def require_among(named: Iterable[object], key_ids: Collection[str]) -> None:
     """Raise FormatError unless all that the host names was asked for."""
     if not all(isinstance(key_id, str) and key_id in key_ids for key_id in named):
         raise FormatError("the host reported a key that was not requested")
 
 
-def _describe(claim: Mapping[str, Any], known: VaultContents) -> str:
+def _describe(claim: UsedKeyRow, known: VaultContents) -> str:
     key_id = claim["key_id"]
     agent_ids = claim["agent_ids"]
     for group in _list_groups(claim, known):
@@ -66,7 +69,7 @@ def _describe(claim: Mapping[str, Any], known: VaultContents) -> str:
     raise FormatError(f"key {key_id[:16]}...: the vault has no record with the agents that the host reported")
 
 
-def _list_groups(claim: Mapping[str, Any], known: VaultContents) -> list[RecordedGroup]:
+def _list_groups(claim: UsedKeyRow, known: VaultContents) -> list[RecordedGroup]:
     """The groups that the host may mean."""
     return [
         group
@@ -77,7 +80,7 @@ def _list_groups(claim: Mapping[str, Any], known: VaultContents) -> list[Recorde
     ]
 
 
-def warn_of_former(vault: Vault, opened: Iterable[Mapping], known: VaultContents) -> list[str]:
+def warn_of_former(vault: Vault, opened: Iterable[key_recovery.Row | UsedKeyRow], known: VaultContents) -> list[str]:
     """A warning if keys were recovered with shares that a change of agents has replaced."""
     rows = [row for row in opened if row.get("group") and row.get("key_id") in known.revisions]
     valid = {row["key_id"]: records.list_valid(known.revisions[row["key_id"]]) for row in rows}

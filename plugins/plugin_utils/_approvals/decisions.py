@@ -13,7 +13,8 @@ anew.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
@@ -32,6 +33,20 @@ _HOLD = "keyops-hold/1"
 _HOLD_FIELDS = {"key_id": str, "number": int, "reason": str, "decision_id": str, "created": str}
 #: Approvals of one agent that are looked at: each mends the one before.
 _APPROVALS = 4
+
+
+class _OptionalHold(TypedDict, total=False):
+    key_id: str
+    number: int
+
+
+class Hold(_OptionalHold):
+    """A hold, or with a ``decision_id`` the release of all earlier holds. An unreadable one has no key ID or number."""
+
+    format: str
+    reason: str
+    decision_id: str
+    created: str
 
 
 def create(vault: Vault, decision_id: str, envelope: bytes, targets: Sequence[Target]) -> None:
@@ -118,10 +133,10 @@ def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str
     check_reason(reason)
     common = {"format": _HOLD, "reason": reason, "decision_id": decision_id, "created": times.write_time(times.now())}
 
-    def write(key_id: str) -> object:
+    def write(key_id: str) -> Callable[[int], bytes]:
         return lambda number: canonical.dumps({**common, "key_id": key_id, "number": number})
 
-    numbered.add(vault, paths.hold, {key_id: write(key_id) for key_id in key_ids})  # type: ignore[misc]
+    numbered.add(vault, paths.hold, {key_id: write(key_id) for key_id in key_ids})
 
 
 def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
@@ -129,10 +144,10 @@ def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
     return numbered.read(vault, paths.hold, key_ids)
 
 
-def parse_hold(content: bytes) -> dict:
+def parse_hold(content: bytes) -> Hold:
     """The members of a hold or release. What cannot be read is a hold."""
     try:
-        return canonical.load_object(content, _HOLD, _HOLD_FIELDS)
+        return cast(Hold, canonical.load_object(content, _HOLD, _HOLD_FIELDS))
     except FormatError:
         return {"format": _HOLD, "decision_id": "", "reason": "a hold that cannot be read", "created": ""}
 

@@ -18,13 +18,15 @@ from collections.abc import Iterable, Iterator, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OpenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import PostQuantumKeyPair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def make_key(vault: Vault, revisions: Walked) -> tuple[dict[str, str] | None, list[str]]:
+def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None, list[str]]:
     """A new ML-KEM key for a request, private and public half, and warnings; None where no share has the layer.
 
     Nor is there a key where this machine's library knows none. Then approvals have no layer, and the audit counts that.
@@ -42,16 +44,17 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[dict[str, str] | None, li
             "the agents will release their shares without the post-quantum layer that protects them in the vault: "
             f"{error}"
         ]
-    halves = {"private": post_quantum_keys.dump(key), "public": post_quantum_keys.encode_public_key(key)}
-    return {name: canonical.encode(half) for name, half in halves.items()}, []
+    private = canonical.encode(post_quantum_keys.dump(key))
+    public = canonical.encode(post_quantum_keys.encode_public_key(key))
+    return PostQuantumKeyPair(private=private, public=public), []
 
 
-def has_layers(keys: Mapping[str, dict]) -> bool:
+def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
     """Whether an approval of one of these keys has the layer."""
     return any(any(_list_layered(about["approvals"])) for about in keys.values())
 
 
-def take_off(keys: Mapping[str, dict], sealed: bytes, secret: bytes) -> dict[str, dict]:
+def take_off(keys: Mapping[str, RelayedKey], sealed: bytes, secret: bytes) -> dict[str, RelayedKey]:
     """What the vault has about the keys, with what is inside the layers of their approvals in ``inner``, by digest.
 
     Args:

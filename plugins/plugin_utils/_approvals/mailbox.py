@@ -7,9 +7,10 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
+from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -17,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import LetterRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DONE,
     STEPS,
@@ -27,6 +29,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+class LetterFacts(TypedDict):
+    """The members that all rows about a letter have."""
+
+    agent: str
+    step: str
+    sent: str
+    state: str
+    reason: str
 
 
 @dataclass(frozen=True)
@@ -42,7 +54,7 @@ class SentLetter:
         """``awaited``, or the outcome of the answer."""
         return self.answer.outcome if self.answer else "awaited"
 
-    def describe(self) -> dict:
+    def describe(self) -> LetterFacts:
         """A row for the status and for the officer."""
         return {
             "agent": self.letter.to.name,
@@ -53,10 +65,11 @@ class SentLetter:
         }
 
 
-def write_line(row: Mapping) -> str:
+def write_line(row: LetterFacts) -> str:
     """Such a row in words."""
     note = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
-    optional = "; no reply is required" if row.get("optional") else ""
+    is_optional = cast(LetterRow, row).get("optional")  # not every caller's rows have this member
+    optional = "; no reply is required" if is_optional else ""
     return f"{row['agent']} is asked to {STEPS[row['step']]} (since {row['sent'][:10]}{optional}){note}"
 
 

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import AgentFiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -28,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: str) -> dict[str, list[str]]:
+def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: str) -> AgentFiles:
     """Write a file for each agent of these keys; returns the paths, and those of them that are for former agents.
 
     Former agents have successors. Their old shares open the keys still, should the successors fail.

@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     current_revisions,
@@ -34,11 +36,11 @@ class VaultContents:
     """Everything that the vault has about some keys and a request.
 
     Attributes:
-        keys: by key ID, as the host's half of the process describes its relay.
+        keys: by key ID, as a relay carries them.
         revisions: by key ID, as they were read.
     """
 
-    keys: dict[str, dict]
+    keys: dict[str, RelayedKey]
     revisions: Walked
 
     @property
@@ -72,7 +74,7 @@ def read(
     sealed = {} if for_agent else _read_sealed_keys(vault, usable)
     # A restored backup may bring back a destroyed key together with an open request for it.
     destroyed_archives.refuse(decisions.find_condemned(vault, [key_id for key_id in sealed if sealed[key_id]]))
-    contents = {
+    contents: dict[str, RelayedKey] = {
         key_id: {
             "records": encode_records(revisions),
             "approvals": approvals.get(key_id, {}),
@@ -105,7 +107,7 @@ def _find_retired(vault: Vault, walked: Walked) -> dict[str, set[str]]:
     return retired
 
 
-def read_for_agent(vault: Vault, wanted: Sound, agent: str) -> dict[str, dict]:
+def read_for_agent(vault: Vault, wanted: Sound, agent: str) -> dict[str, RecordsAndShares]:
     """By key ID, these revisions and the shares of the agent with this name or ID."""
     shares = read_shares(vault, wanted, agent)
     return {key_id: {"records": encode_records(wanted[key_id]), "shares": shares.get(key_id, {})} for key_id in wanted}

@@ -14,7 +14,7 @@ requester may have another key since.
 
 from __future__ import annotations
 
-from typing import Any
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataError,
@@ -24,6 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -41,7 +44,7 @@ _FIRST_LOOK, _LONGEST_LOOK = 64, 1024
 _OUTCOME = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list, "failed": int}
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Decrypt on the host; with a request, carry what its keys take, write the event, and end the request.
 
     Raises:
@@ -52,26 +55,27 @@ def run(task: ControllerTask) -> dict:
     if (request_id is None) == (keys is None):
         raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
     if request_id is None:
-        return _fail_if_wanted(task, dict(task.call(None, None).raw))
+        return _fail_if_wanted(task, dict(task.call(protocol.DECRYPT_WITH_KEYS, None).raw))
     if task.vault is None or task.params["seal"] is None:
         raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
     return _fail_if_wanted(task, _decrypt_requested(task, request_id))
 
 
-def _fail_if_wanted(task: ControllerTask, result: dict) -> dict:
+def _fail_if_wanted(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
     """The result, which fails when something was not decrypted and ``on_failure`` says so."""
-    failed = sum(row["failed"] for row in result["results"])
+    rows: list[protocol.Row] = result["results"]
+    failed = sum(row["failed"] for row in rows)
     if not failed or task.params["on_failure"] != "fail":
         return result
-    items = sum(row["items"] for row in result["results"])
-    source, first = next((row["src"], failure) for row in result["results"] for failure in row["failures"])
+    items = sum(row["items"] for row in rows)
+    source, first = next((row["src"], failure) for row in rows for failure in row["failures"])
     place = f"{source}, {first['item']}" if first["item"] else source
     reason = first["detail"] if first["detail"].startswith(source) else f"{place}: {first['detail']}"
     message = f"{failed} of {items} items were not decrypted; the first: {reason}. See results for all of them"
     return {**result, "failed": True, "error_class": DataError.__name__, "msg": message}
 
 
-def _decrypt_requested(task: ControllerTask, request_id: str) -> dict:
+def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
     """Carry what the request's keys take, write the event, and end the request; returns the host's result."""
     request_id = check_id(request_id, "request_id")
     with task.log.refusals_recorded("recover_data", []):
@@ -79,7 +83,7 @@ def _decrypt_requested(task: ControllerTask, request_id: str) -> dict:
     task, unread = key_recovery.take_approval_files(task, request_id)
     with task.log.refusals_recorded("recover_data", key_ids), key_recovery.naming_damaged(unread):
         known = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
-        reply = task.call("decrypt", {"keys": key_recovery.remove_layers(task, known.keys)})
+        reply = task.call(protocol.DECRYPT, KeysRequest(keys=key_recovery.remove_layers(task, known.keys)))
         outcome = _check(task, reply.relay)
         warnings = _compare_with_log(task.vault, request_id, outcome)
         used = approving_agents.list_event_keys(outcome["keys"], known) if outcome["unclosed"] else []
@@ -89,11 +93,11 @@ def _decrypt_requested(task: ControllerTask, request_id: str) -> dict:
         detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
         task.log.write("recover_data", "success", used, detail)
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
-        task.call("close", None)
+        task.call(CLOSE, None)
     return add_warnings(reply.raw, [*warnings, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
 
 
-def _compare_with_log(vault: Vault, request_id: str, outcome: dict) -> list[str]:
+def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> list[str]:
     """Warnings, when the log has no event of a summary that was sealed by an earlier run.
 
     Raises:
@@ -142,20 +146,20 @@ def _write_detail(request_id: str, summary: str) -> str:
     return f"request {request_id}: summary {summary}"
 
 
-def _check(task: ControllerTask, outcome: Any) -> dict:
+def _check(task: ControllerTask[protocol.Options], outcome: object) -> protocol.DecryptReply:
     """What the host says, when it has its form: it goes into a log that others read.
 
     Raises:
         FormatError: it has another.
     """
-    outcome = (
-        {"other_signer": "", **outcome} if isinstance(outcome, dict) else outcome
-    )  # it comes with what was sealed before
+    if isinstance(outcome, dict):
+        outcome = {"other_signer": "", **outcome}  # it comes with what was sealed before
     canonical.check_fields(outcome, _OUTCOME, "the host's reply")
-    if outcome["other_signer"]:
-        check_digest(outcome["other_signer"])
-    if outcome["failed"] < 0:
+    checked = cast(protocol.DecryptReply, outcome)
+    if checked["other_signer"]:
+        check_digest(checked["other_signer"])
+    if checked["failed"] < 0:
         raise FormatError("the host's reply: the number of failed items is negative")
     if not task.check_mode:
-        check_digest(outcome["summary"])
-    return outcome
+        check_digest(checked["summary"])
+    return checked

@@ -18,6 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_approval as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
     RETIRE_REVISION,
     SHARE_PURPOSES,
@@ -37,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve a decision as one agent."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     decision_id = check_id(task.params["decision_id"], "decision_id")
@@ -91,20 +94,24 @@ class About:
         )
         return present
 
-    def show(self) -> dict:
+    def show(self) -> protocol.DecisionScope:
         """As the module returns it."""
-        holds = [{"reason": show(reason), "key_count": count} for reason, count in sorted(self._holds.items())]
-        former = [{"name": show(name), "key_count": count} for name, count in sorted(self._former.items())]
-        owners = [{"key_owner": show(owner), "key_count": count} for owner, count in sorted(self._owners.items())]
-        counted = {"key_count": sum(self._owners.values()), "key_owners": owners}
-        return {**counted, "holds": holds, "former_agents": former}
+        holds = sorted(self._holds.items())
+        former = sorted(self._former.items())
+        owners = sorted(self._owners.items())
+        return {
+            "key_count": sum(self._owners.values()),
+            "key_owners": [{"key_owner": show(owner), "key_count": count} for owner, count in owners],
+            "holds": [{"reason": show(reason), "key_count": count} for reason, count in holds],
+            "former_agents": [{"name": show(name), "key_count": count} for name, count in former],
+        }
 
 
-def _approve(task: ControllerTask, decision_id: str) -> dict:
+def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskResult:
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
     about = About(task.params["agent"])
-    covered_keys: list[dict[str, str]] = []
+    covered_keys: list[protocol.CoveredKey] = []
     unverified: set[str] = set()
     for page in decisions.read_targets(task.vault, decision):
         present = about.add(task.vault, page, decision.purpose)
@@ -118,8 +125,8 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
         about.agents.pop(agent_id, None)
     names = (paths.decision_approval(decision_id, agent_id, 1) for agent_id in about.agents)
     approvals = {path.split("/")[3]: [canonical.encode(content)] for path, content in task.vault.read(names).items()}
-    relay = {"envelope": canonical.encode(envelope), "agents": about.agents, "approvals": approvals}
-    reply = task.call("approve", relay)
+    relay = protocol.ApproveRequest(envelope=canonical.encode(envelope), agents=about.agents, approvals=approvals)
+    reply = task.call(protocol.APPROVE, relay)
     if reply.relay["approvals"] and not task.check_mode:
         detail = f"decision {decision_id}, {decision.purpose}: agent {task.params['agent']}"
         task.log.write("decide", "success", detail=detail)  # first, as with an approval
@@ -136,7 +143,7 @@ def _approve(task: ControllerTask, decision_id: str) -> dict:
     }
 
 
-def _describe_key(target: Target, revision: Record) -> dict[str, str]:
+def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
     """Return an item of ``covered_keys``."""
     return {
         "key_id": target.key_id,
@@ -183,7 +190,7 @@ def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
     return retiring
 
 
-def _decrypt_new_shares(task: ControllerTask, page: Sequence[Target]) -> set[str]:
+def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[Target]) -> set[str]:
     """Have the agent's machine decrypt each of their shares that the decision names.
 
     Returns:
@@ -205,7 +212,7 @@ def _decrypt_new_shares(task: ControllerTask, page: Sequence[Target]) -> set[str
                 agent_ids |= own
     if not wanted:
         return set()
-    reply = task.call("decrypt", {"keys": vault_contents.read_for_agent(task.vault, wanted, name)})
+    reply = task.call(protocol.DECRYPT, SharesRequest(keys=vault_contents.read_for_agent(task.vault, wanted, name)))
     return agent_ids - {reply.relay["agent_id"]}
 
 
@@ -214,7 +221,9 @@ def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:
     return {agent.share: agent.name for agent in records.list_agents(revisions)}
 
 
-def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]], going: Set[str], purpose: str) -> None:
+def _check_layers(
+    task: ControllerTask[protocol.Options], present: Mapping[str, Iterable[Record]], going: Set[str], purpose: str
+) -> None:
     """See that the agent's machine takes the post-quantum layer off each of its shares that the decision names.
 
     Raises:
@@ -235,7 +244,7 @@ def _check_layers(task: ControllerTask, present: Mapping[str, Iterable[Record]],
             "a share whose post-quantum layer this agent must decrypt is missing from the vault; run the audit"
         )
     if layered:
-        task.call("check", {"shares": layered})
+        task.call(protocol.CHECK, protocol.CheckRequest(shares=layered))
 
 
 def _list_agents(revisions: Mapping[str, Iterable[Record]]) -> Iterator[tuple[str, RecordedAgent]]:

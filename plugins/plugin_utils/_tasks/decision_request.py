@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_request as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
@@ -32,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _KEYS = 500
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Make a decision, which counts when a quorum has approved it."""
     params = task.params
     purpose = params["purpose"]
@@ -84,7 +86,7 @@ def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Ta
     return targets
 
 
-def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
+def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
     """The keys, and a warning about those of the owner that the decision cannot be about.
 
     Raises:
@@ -107,7 +109,7 @@ def _choose_keys(task: ControllerTask) -> tuple[list[str], list[str]]:
     return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"] if left_out else []
 
 
-def _find_reasons_against(task: ControllerTask, key_ids: Sequence[str]) -> dict[str, str]:
+def _find_reasons_against(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
     """Why some of the keys can neither be destroyed, nor their holds be lifted."""
     held = decisions.find_held(task.vault, key_ids)
     if task.params["purpose"] == "lift_hold":

@@ -16,6 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id as id_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -31,13 +33,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _Lifts = Mapping[str, Sequence[bytes]]
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Sign, as one agent, that a key's freezes no longer hold."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     return add_warnings(_lift(task), remarks)
 
 
-def _lift(task: ControllerTask) -> dict:
+def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
     key_id = check_id(task.params["key_id"], "key_id")
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
     with task.log.refusals_recorded("lift", [key_id]):
@@ -52,13 +54,13 @@ def _lift(task: ControllerTask) -> dict:
         require_agent(task.params["agent"], {agent.name for agent in records.list_agents(sound)})
         lifts = _read_lifts(task.vault, key_id, freeze_id, sound)
         head = event_log.read_head(task.vault)
-        relay = {
+        relay: protocol.LiftRequest = {
             "freezes": [canonical.encode(freeze) for freeze in contents],
             "records": [canonical.encode(record.dump(revision)) for revision in sound],
             "lifts": {agent_id: [canonical.encode(lift) for lift in signed] for agent_id, signed in lifts.items()},
             "head": {"number": head.number, "digest": head.digest},
         }
-        reply = task.call("lift", relay)
+        reply = task.call(protocol.LIFT, relay)
     if not task.check_mode and reply.relay["lifts"]:
         # The event comes first, as with an approval.
         detail = f"freezes {freeze_id}: {task.params['reason']}"
@@ -70,8 +72,9 @@ def _lift(task: ControllerTask) -> dict:
     superseded = current_revisions.find_superseded(task.vault, {key_id: sound})[key_id]
     poll = lift_statement.make_poll(key_id, freeze_id, lifts)
     lifted_for = freezes.find_lifted_revisions(sound, poll, superseded) if is_same else frozenset()
-    outcome = {"lifted_for": sorted(lifted_for), "signed_by": _list_signers(sound, poll)}
-    results = [{**row, **outcome} for row in reply.raw["results"]]
+    signers = _list_signers(sound, poll)
+    rows: list[protocol.LiftRow] = reply.raw["results"]
+    results: list[protocol.Row] = [{**row, "lifted_for": sorted(lifted_for), "signed_by": signers} for row in rows]
     return add_warnings({**reply.raw, "results": results}, describe_problems([revisions]))
 
 
@@ -79,7 +82,7 @@ def _read_lifts(vault: Vault, key_id: str, freeze_id: str, sound: Sequence[Recor
     return freezes.read_lifts(vault, {key_id: freeze_id}, {key_id: freezes.agents_of(sound)})[key_id]
 
 
-def _list_signers(sound: Sequence[Record], poll: Poll) -> list[dict]:
+def _list_signers(sound: Sequence[Record], poll: Poll) -> list[protocol.GroupSigners]:
     return [
         {
             "record": revision.number,

@@ -15,10 +15,21 @@ import os
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
+    CLOSE,
+    LAYER_KEY,
+    LayerKeyRequest,
+    LogHead,
+    RelayedKey,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
@@ -32,8 +43,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
+#: The options of either module that recovers keys.
+_OptionsT = TypeVar("_OptionsT", protocol.Options, data_recovery.Options)
 
-def run(task: ControllerTask) -> dict:
+
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Give recovered keys back to the owner's host."""
     request_id = check_id(task.params["request_id"], "request_id")
     items = _make_items(task, request_id)
@@ -43,13 +57,13 @@ def run(task: ControllerTask) -> dict:
         head = event_log.read_head(task.vault)
         known = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         keys = remove_layers(task, known.keys)
-        relay = {"head": {"number": head.number, "digest": head.digest}, "keys": keys}
-        reply = task.call("recover", relay, keys=items)
+        relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys)
+        reply = task.call(protocol.RECOVER, relay, keys=items)
         back = [] if task.check_mode else _list_event_keys(reply.results, reply.relay["unclosed"], known)
     if back:
         task.log.write("recover", "success", back, f"request {request_id}")
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
-        task.call("close", None, keys=items)
+        task.call(CLOSE, None, keys=items)
     former = approving_agents.warn_of_former(task.vault, reply.results, known)
     former += [
         f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
@@ -61,7 +75,9 @@ def run(task: ControllerTask) -> dict:
     return result
 
 
-def take_approval_files(task: ControllerTask, request_id: str) -> tuple[ControllerTask, list[str]]:
+def take_approval_files(
+    task: ControllerTask[_OptionsT], request_id: str
+) -> tuple[ControllerTask[_OptionsT], list[str]]:
     """Put the approvals that agents sent as files into the vault; a sentence for each file that is none.
 
     The task that is returned has a vault with them, in check mode, too.
@@ -88,12 +104,13 @@ def take_approval_files(task: ControllerTask, request_id: str) -> tuple[Controll
     return replace(task, vault=PredictedVault(task.vault, predicted)) if predicted else task, problems
 
 
-def remove_layers(task: ControllerTask, keys: dict[str, dict]) -> dict[str, dict]:
+def remove_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
     """Remove the post-quantum layer of approvals with the key that the host has kept (layered_approvals.py)."""
     if not layered_approvals.has_layers(keys):
         return keys
     secret = os.urandom(32)
-    sealed = canonical.decode(task.call("layer_key", {"secret": canonical.encode(secret)}).relay["post_quantum_key"])
+    reply = task.call(LAYER_KEY, LayerKeyRequest(secret=canonical.encode(secret)))
+    sealed = canonical.decode(reply.relay["post_quantum_key"])
     # Without a key the host has no such request, and says so at the next call.
     return layered_approvals.take_off(keys, sealed, secret) if sealed else keys
 
@@ -110,7 +127,7 @@ def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
         raise HostFailed({**error.result, "msg": message + str(error)}) from None
 
 
-def _make_items(task: ControllerTask, request_id: str) -> list[dict]:
+def _make_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:
     """The items of ``keys``, and one for each further key of the request when there is a folder for them.
 
     The request is verified against its ID, so a vault cannot shorten it; the host compares with its own copy, too.
@@ -125,21 +142,27 @@ def _make_items(task: ControllerTask, request_id: str) -> list[dict]:
         requested = stored_requests.read_verified(task.vault, request_id).key_ids
     folder = posixpath.normpath(into["folder"])
     named = {item["key_id"] for item in items}
-    common = {**{name: into[name] for name in ("passphrase", "mode", "owner", "group")}, "pin": None}
     return items + [
-        {
-            "key_id": key_id,
-            "key": f"{folder}/{key_id}.key",
-            "certificates_path": f"{folder}/{key_id}.pem",
-            **common,
-            "extractable": False,
-        }
+        protocol.KeyItem(
+            key_id=key_id,
+            key=f"{folder}/{key_id}.key",
+            certificates_path=f"{folder}/{key_id}.pem",
+            certificate=None,
+            passphrase=into["passphrase"],
+            mode=into["mode"],
+            owner=into["owner"],
+            group=into["group"],
+            pin=None,
+            extractable=False,
+        )
         for key_id in requested
         if key_id not in named
     ]
 
 
-def _list_event_keys(rows: Sequence[dict], unclosed: Sequence, known: VaultContents) -> list[tuple[str, str]]:
+def _list_event_keys(
+    rows: Sequence[protocol.Row], unclosed: Sequence[str], known: VaultContents
+) -> list[tuple[str, str]]:
     """The pairs of the event: each key that is back and not yet noted as such, and who opened it.
 
     Raises:
@@ -148,16 +171,22 @@ def _list_event_keys(rows: Sequence[dict], unclosed: Sequence, known: VaultConte
     approving_agents.require_among(unclosed, known.keys)
     opened = [row for row in rows if row.get("key_id") in unclosed and row.get("group")]
     members = ("key_id", "record", "group", "agents", "agent_ids")
-    claims = [{name: row[name] for name in members if name in row} for row in opened]
+    claims = [{name: value for name, value in row.items() if name in members} for row in opened]
     agents = dict(approving_agents.list_event_keys(claims, known))
     return [(key_id, agents.get(key_id, "back since an earlier run")) for key_id in dict.fromkeys(unclosed)]
 
 
-def _require_all_back(task: ControllerTask, rows: Sequence[dict], result: dict) -> None:
+def _require_all_back(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], result: TaskResult) -> None:
     """Fail the task when a key did not open; the others are back by now, and the result has all of them."""
-    refused = [row for row in rows if row.get("refusal")]
-    if refused:
-        reasons = "; ".join(str(row["refusal"]["message"]) for row in refused)
-        message = f"{len(refused)} of {len(rows)} keys were not recovered (any others were): {reasons}"
-        with task.log.refusals_recorded("recover", [row["key_id"] for row in refused]):
-            raise HostFailed({**result, "failed": True, "msg": message, "error_class": refused[0]["refusal"]["class"]})
+    key_ids = []
+    refusals = []
+    for row in rows:
+        refusal = row.get("refusal")
+        if refusal:
+            key_ids.append(row["key_id"])
+            refusals.append(refusal)
+    if refusals:
+        reasons = "; ".join(str(refusal["message"]) for refusal in refusals)
+        message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
+        with task.log.refusals_recorded("recover", key_ids):
+            raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})

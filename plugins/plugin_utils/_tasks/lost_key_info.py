@@ -19,6 +19,8 @@ from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading as readable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -27,8 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import l
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
+_Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 
-def run(task: ControllerTask) -> dict:
+
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of lost_key_info."""
     wanted = task.params["places"]
     secrets = {places.normalize(item["key"]): item for item in task.params["keys"]}
@@ -36,7 +40,7 @@ def run(task: ControllerTask) -> dict:
     seen = {place: _name_state(expected.get(places.normalize(place)), row) for place, row in zip(named, reply.results)}
     settled = {places.normalize(place) for place, state in seen.items() if state not in ("lost", "unreadable")}
     history = _read_history(task.vault, task.host, settled) if wanted is not None and settled else {}  # 3
-    results = []
+    results: list[protocol.KeyState] = []
     for place, row in zip(named, reply.results):
         earlier = history.get(places.normalize(place), [])
         key_id = expected.get(places.normalize(place)) or next(iter(earlier), None)
@@ -51,24 +55,30 @@ def run(task: ControllerTask) -> dict:
             }
         )
     known = records.walk(task.vault, {row["key_id"] for row in results if row["key_id"]})
-    results = [{**row, **_describe(known.get(row["key_id"], ()), row["key_id"])} for row in results]
-    described = [{**row, "text": _write_text(row, task.host, expected)} for row in results]
+    described: list[protocol.Row] = []
+    for result in results:
+        series = known.get(result["key_id"], ()) if result["key_id"] else ()
+        description: protocol.KeyDescription = {**result, **_describe(series, result["key_id"])}
+        described.append({**description, "text": _write_text(description, task.host, expected)})
     unknown = _describe_unknown(task) if wanted is None and not expected else None
     return {**reply.raw, "results": described, "open_requests": reply.relay["requests"], "unknown_host": unknown}
 
 
-def _look(task: ControllerTask, secrets: Mapping[str, dict]) -> tuple[places.Expected, list[str], HostReply]:
+def _look(
+    task: ControllerTask[protocol.Options], secrets: Mapping[str, protocol.KeyItem]
+) -> tuple[places.Expected, list[str], _Reply]:
     """What belongs on the host, the key references that it has inspected, and its reply."""
     wanted = task.params["places"]
     declared = list(dict.fromkeys(secrets if wanted is None else wanted))
     expected = _find_expected(task, declared)
     unknown = [key for key in declared if places.normalize(key) not in expected]
 
-    def call(keys: list[str]) -> HostReply:
-        items = [
-            {"passphrase": None, "pin": None, **secrets.get(places.normalize(key), {}), "key": key} for key in keys
+    def call(keys: list[str]) -> _Reply:
+        without_secrets = protocol.KeyItem(key="", passphrase=None, pin=None)
+        items: list[protocol.KeyItem] = [
+            {**secrets.get(places.normalize(key), without_secrets), "key": key} for key in keys
         ]
-        return task.call("look", unknown, keys=items)
+        return task.call(protocol.INSPECT, unknown, keys=items)
 
     named = list(expected) if wanted is None else declared
     reply = call(named)
@@ -80,7 +90,7 @@ def _look(task: ControllerTask, secrets: Mapping[str, dict]) -> tuple[places.Exp
     return {**expected, **receipted}, named, reply
 
 
-def _name_state(key_id: str | None, row: dict) -> str:
+def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
     if key_id is None:
         return "unknown"
     if not row["exists"]:
@@ -99,7 +109,7 @@ def _read_history(vault: Vault, host: str, wanted: set[str]) -> dict[str, list[s
     return {place: sorted(keys, key=keys.__getitem__, reverse=True) for place, keys in archived.items()}
 
 
-def _write_text(row: dict, host: str, expected: places.Expected) -> str:
+def _write_text(row: protocol.KeyDescription, host: str, expected: places.Expected) -> str:
     """What there is to know before somebody asks for the key, and what is in the way."""
     if row["state"] == "unknown":
         nearest = suggest(row["key"], expected)
@@ -130,11 +140,17 @@ def _write_text(row: dict, host: str, expected: places.Expected) -> str:
     return f"{row['key']} {ways[row['state']]}{earlier}"
 
 
-def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -> dict:
+def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:
     sound = records.list_valid(series)
     if not sound or key_id is None:
-        nothing = dict.fromkeys(("key_owner", "usage", "algorithm", "first_archived", "last_archived"))
-        return {**nothing, "certificates": []}
+        return {
+            "key_owner": None,
+            "usage": None,
+            "algorithm": None,
+            "first_archived": None,
+            "last_archived": None,
+            "certificates": [],
+        }
     last = sound[-1]
     return {
         "key_owner": last.key_owner,
@@ -149,7 +165,7 @@ def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -
     }
 
 
-def _find_expected(task: ControllerTask, declared: Collection[str]) -> places.Expected:
+def _find_expected(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
     """What belongs on the host under its present and its former name.
 
     Raises:
@@ -167,7 +183,7 @@ def _find_expected(task: ControllerTask, declared: Collection[str]) -> places.Ex
     return {**{place: key_id for place, key_id in earlier.items() if key_id not in moved}, **own}
 
 
-def _accept_receipted(task: ControllerTask, receipted: Mapping[str, str]) -> places.Expected:
+def _accept_receipted(task: ControllerTask[protocol.Options], receipted: Mapping[str, str]) -> places.Expected:
     """What the receipts expect, except for keys of other hosts in the inventory."""
     archived = records.read_valid(task.vault, receipted.values())
     others = set(task.hosts) - {task.host}
@@ -178,7 +194,7 @@ def _accept_receipted(task: ControllerTask, receipted: Mapping[str, str]) -> pla
     }
 
 
-def _describe_unknown(task: ControllerTask) -> str | None:
+def _describe_unknown(task: ControllerTask[protocol.Options]) -> str | None:
     """A message if the vault has no record from the task's host, or None."""
     known = _read_owners(task.vault)
     if task.host in known:
@@ -192,7 +208,7 @@ def _describe_unknown(task: ControllerTask) -> str | None:
     )
 
 
-def _find_by_owner(task: ControllerTask, declared: Collection[str]) -> places.Expected:
+def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
     owner = task.params["key_owner"]
     known = _read_owners(task.vault)
     if task.host in known:

@@ -12,6 +12,8 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -26,13 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Give one agent's approval."""
     remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
     return add_warnings(_approve(task), remarks)
 
 
-def _approve(task: ControllerTask) -> dict:
+def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
     request_id = check_id(task.params["request_id"], "request_id")
     with task.log.refusals_recorded("approve", []):
         task.require_own_machine("recovery_approval")
@@ -41,7 +43,7 @@ def _approve(task: ControllerTask) -> dict:
     with task.log.refusals_recorded("approve", key_ids):
         head = event_log.read_head(task.vault)
         known = vault_contents.read(task.vault, request_id, key_ids, for_agent=task.params["agent"], envelope=envelope)
-        relay = {
+        relay: protocol.ApproveRequest = {
             "envelope": canonical.encode(envelope),
             "head": {"number": head.number, "digest": head.digest},
             "keys": known.keys,
@@ -57,10 +59,12 @@ def _approve(task: ControllerTask) -> dict:
     return add_warnings(reply.raw, [*known.problems, *alarms.list_warnings(alarms.read(task.vault, key_ids))])
 
 
-def _call(task: ControllerTask, relay: dict, known: vault_contents.VaultContents) -> HostReply:
+def _call(
+    task: ControllerTask[protocol.Options], relay: protocol.ApproveRequest, known: vault_contents.VaultContents
+) -> HostReply[protocol.ApproveReply, protocol.Row]:
     """Approve; if no record has an agent of this name, the error gets the nearest one."""
     try:
-        return task.call("approve", relay)
+        return task.call(protocol.APPROVE, relay)
     except HostFailed as error:
         valid = [each for series in known.revisions.values() for each in series if isinstance(each, Record)]
         names = {agent.name for agent in records.list_agents(valid)}

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FrozenRefused,
@@ -23,6 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
@@ -62,7 +65,7 @@ class ArchivedKeys:
     frozen: Mapping[str, str]
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Make a recovery request on the owner's host and put it into the vault."""
     items = task.params["keys"]
     known = None
@@ -84,7 +87,7 @@ def run(task: ControllerTask) -> dict:
                     f"key {key_id} is written off ({reason}), and is requested only by its key ID"
                     for key_id, reason in written_off.items()
                 ]
-        items = [{"key_id": key_id, "key": None, "pin": None} for key_id in key_ids]
+        items = [protocol.KeyItem(key_id=key_id, key=None, pin=None) for key_id in key_ids]
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
     if not key_ids:
         raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
@@ -97,11 +100,12 @@ def run(task: ControllerTask) -> dict:
         require_archived(key_ids, task.params["key_owner"], known)
         destroyed_archives.refuse(_find_destroyed(task.vault, key_ids))
         layer_key, without_layer = layered_approvals.make_key(task.vault, known.revisions)
-        reply = task.call("request", {"host": task.host, "post_quantum_key": layer_key}, keys=items)
+        relay = protocol.CreateRequest(host=task.host, post_quantum_key=layer_key)
+        reply = task.call(protocol.CREATE, relay, keys=items)
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
     problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
-    result = {**reply.raw, "warnings": [*(reply.raw.get("warnings") or []), *without_layer, *warnings, *problems]}
+    result = {**reply.raw, "warnings": [*reply.warnings, *without_layer, *warnings, *problems]}
     if task.check_mode or not reply.relay:
         return result
     stored_requests.require_standing(task.vault, canonical.decode(reply.relay["envelope"]), state)
@@ -166,12 +170,13 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
             )
 
 
-def _write(task: ControllerTask, key_ids: list[str], envelope: str, result: dict) -> dict:
-    path = paths.request(result["request_id"])
+def _write(task: ControllerTask[protocol.Options], key_ids: list[str], envelope: str, result: TaskResult) -> TaskResult:
+    request_id = cast(protocol.ReturnValues, result)["request_id"]
+    path = paths.request(request_id)
     # Checked on every run: a kill may have come between the host's half and this one.
     if not task.vault.exists([path]):
         # The event comes first: a kill in between leaves one event too many, never a request without its event.
-        detail = f"request {result['request_id']}: {task.params['reason']}"
+        detail = f"request {request_id}: {task.params['reason']}"
         task.log.write("request", "success", [(key_id, "") for key_id in key_ids], detail, new_keys=True)
         task.vault.create({path: canonical.decode(envelope)})
         result = {**result, "changed": True}
@@ -181,4 +186,4 @@ def _write(task: ControllerTask, key_ids: list[str], envelope: str, result: dict
     # Not at the top: most agents reach the vault.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import request_files
 
-    return {**result, **request_files.write_requests(task.vault, result["request_id"], key_ids, folder)}
+    return {**result, **request_files.write_requests(task.vault, request_id, key_ids, folder)}

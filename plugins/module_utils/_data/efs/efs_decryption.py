@@ -74,7 +74,9 @@ class Writer:
         finally:
             draft.close()
 
-    def _finish(self, draft: Draft, existing: dict | None, ours: bool, file: EncryptedFile) -> bool:
+    def _finish(
+        self, draft: Draft, existing: streamed_output.FileState | None, ours: bool, file: EncryptedFile
+    ) -> bool:
         """Give the output its name, unless a file with the same content has it."""
         path = draft.file.path
         if existing is not None:
@@ -135,7 +137,7 @@ class Writer:
         os.ftruncate(to, data.size)
 
 
-def _may_be(existing: dict, file: EncryptedFile) -> bool:
+def _may_be(existing: streamed_output.FileState, file: EncryptedFile) -> bool:
     """Whether an output with this state may be what comes of the file."""
     # Not every file system keeps parts of a second.
     return existing["size"] == file.data.size and int(existing["mtime"]) // 10**9 == file.modified // 10**9

@@ -15,8 +15,11 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.kept_plaintext import Origin
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
@@ -28,7 +31,7 @@ _FIELDS = {"path": str, "output": dict, "image": dict}
 class Made:
     """What earlier runs made of a volume, and what this one does; the processes of a run write to one file."""
 
-    def __init__(self, path: str | None = None, image: dict | None = None, check_mode: bool = False) -> None:
+    def __init__(self, path: str | None = None, image: FileState | None = None, check_mode: bool = False) -> None:
         """
         Args:
             path: of the file; None when nothing is known and nothing is kept.
@@ -38,9 +41,9 @@ class Made:
         Raises:
             FileError: the state folder cannot be used.
         """
-        self._image = image or {}
+        self._image: FileState = image or {}
         self._descriptor = -1
-        self._known: dict[str, tuple[dict, dict]] = {}
+        self._known: dict[str, tuple[FileState, FileState | Origin]] = {}
         if path is None:
             return
         self._known.update(_read(path))
@@ -53,20 +56,21 @@ class Made:
             os.close(self._descriptor)
             self._descriptor = -1
 
-    def is_ours(self, path: str, state: dict) -> bool:
+    def is_ours(self, path: str, state: FileState) -> bool:
         """Whether the existing output was made here, and is as it was left."""
         known = self._known.get(path)
         return known is not None and known[0] == state
 
-    def read_origin(self, path: str) -> dict:
+    def read_origin(self, path: str) -> Origin:
         """What ``note`` recorded about an output; empty unless it is as it was left."""
-        state, origin = self._known.get(path, ({}, {}))
+        state, recorded = self._known.get(path, (FileState(), Origin()))
+        origin = cast(Origin, recorded)  # only the notes of a volume contain the state of an image instead
         try:
             return origin if origin and streamed_output.read_state_at(path) == state else {}
         except FileError:
             return {}  # it is no longer a regular file; whoever writes there reports that
 
-    def is_right(self, path: str, state: dict) -> bool:
+    def is_right(self, path: str, state: FileState) -> bool:
         """Whether it was, and from the image as it is now."""
         return bool(self._image) and self._known.get(path) == (state, self._image)
 
@@ -84,7 +88,7 @@ class Made:
         """The existing outputs that were made from another state of the image."""
         return filter(self.is_of_another, sorted(self._known))
 
-    def note(self, path: str, state: dict, origin: dict | None = None) -> None:
+    def note(self, path: str, state: FileState, origin: Origin | None = None) -> None:
         """An output gets its name now, or was found to be what comes of the image.
 
         Args:
@@ -93,11 +97,11 @@ class Made:
         Raises:
             FileError: the disk is full, or fails.
         """
-        origin = origin or self._image
-        if self._descriptor < 0 or self._known.get(path) == (state, origin):
+        recorded = origin or self._image
+        if self._descriptor < 0 or self._known.get(path) == (state, recorded):
             return
         # It begins with the line end: one that was cut off is not the beginning of the next.
-        line = b"\n" + canonical.dumps({"format": _FORMAT, "path": path, "output": state, "image": origin})
+        line = b"\n" + canonical.dumps({"format": _FORMAT, "path": path, "output": state, "image": recorded})
         try:
             if os.write(self._descriptor, line) != len(line):
                 raise FileError("the disk is full; free some space and run again")
@@ -116,7 +120,7 @@ def _to_append(path: str) -> int:
             raise safe_directories.explain_error(error, path) from error
 
 
-def _read(path: str) -> Iterator[tuple[str, tuple[dict, dict]]]:
+def _read(path: str) -> Iterator[tuple[str, tuple[FileState, FileState | Origin]]]:
     """Outputs with their state and the image's; of several lines the last counts."""
     try:
         with streamed_output.opened(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:

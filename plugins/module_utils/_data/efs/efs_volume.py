@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
     Item,
     Source,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
     DataError,
@@ -101,7 +102,7 @@ def recover(
     keys: Sequence[Decryptor],
     check_mode: bool = False,
     notes: str | None = None,
-    state: dict | None = None,
+    state: FileState | None = None,
 ) -> Iterator[Outcome]:
     """Decrypt the EFS files of a volume, or of the volumes of a disk.
 

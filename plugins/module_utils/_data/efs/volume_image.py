@@ -32,7 +32,7 @@ def is_image(path: str) -> bool:
         os.close(descriptor)
 
 
-def state_of(path: str) -> dict:
+def state_of(path: str) -> streamed_output.FileState:
     """The state of an image, by which a change is noticed; of a device, which has none: empty.
 
     Raises:

@@ -18,6 +18,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_contents
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
@@ -77,7 +78,7 @@ def list_others(path: str) -> Iterator[folder_contents.File]:
             yield file
 
 
-def take_fingerprint(path: str) -> dict:
+def take_fingerprint(path: str) -> FileState:
     """What tells one state of a Maildir from another without reading mails; flags and cur or new do not count.
 
     Raises:
@@ -117,7 +118,7 @@ def mails_of(path: str, folders: Iterable[str]) -> Iterator[Mail]:
 
 
 @contextlib.contextmanager
-def _listed(path: str) -> Iterator[Iterator[os.DirEntry]]:
+def _listed(path: str) -> Iterator[Iterator[os.DirEntry[str]]]:
     with safe_directories.opened(path) as folder:
         try:
             descriptor = os.open(".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=folder)

@@ -35,7 +35,7 @@ class Single:
 
     source: Source
     item: Item
-    before: dict
+    before: streamed_output.FileState
     content: bytes | None = field(default=None, repr=False)
 
 
@@ -47,7 +47,7 @@ def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | No
         keys: to decrypt with.
         refusal: why it cannot be decrypted, when that is known.
     """
-    before: dict = {}
+    before: streamed_output.FileState = {}
     try:
         before = streamed_output.read_state_at(source.src) or {}
         data = safe_files.read_file(source.src, LARGEST)

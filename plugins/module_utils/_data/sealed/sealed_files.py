@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
@@ -39,9 +40,9 @@ class Input:
     """
 
     path: str
-    read: dict = field(default_factory=dict)
+    read: FileState = field(default_factory=FileState)
     is_volume: bool = False
-    take_state: Callable[[str], dict] = maildir_contents.take_fingerprint
+    take_state: Callable[[str], FileState] = maildir_contents.take_fingerprint
 
 
 def sum_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
@@ -100,7 +101,7 @@ def digest_of(path: str) -> str:
         os.close(descriptor)
 
 
-def _hash_input(path: str, states: list[dict]) -> str:
+def _hash_input(path: str, states: list[FileState]) -> str:
     """Of what was opened, and not of what has its name a moment later."""
     with safe_directories.opened(os.path.dirname(path)) as parent:
         try:
@@ -118,7 +119,7 @@ def _hash_input(path: str, states: list[dict]) -> str:
         os.close(descriptor)
 
 
-def _require_as_read(path: str, state: dict, read: dict) -> None:
+def _require_as_read(path: str, state: FileState, read: FileState) -> None:
     if state != read:
         raise FileError(
             f"{path}: it has changed since it was read, and nothing was sealed; stop what writes to it and run again"

@@ -22,7 +22,7 @@ import os
 import stat
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_files import (
     Input,
@@ -41,6 +41,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, drafts_of, sync
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_leftover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import (
+    FailureRow,
+    MissingKeyRow,
+    SourceRow,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import (
     ChecksumList,
     MissingKey,
@@ -59,9 +65,9 @@ class Case:
 
     Attributes:
         request_id, key_owner, reason: of the recovery request; empty where the keys were at hand.
-        keys: ``{"key_id", "record", "group", "agents", "agent_ids"}`` of each key that was used.
-        missing: ``{"key_id", "reason", "detail"}`` of each key that was asked for and did not come.
-        sources: ``{"src", "dest", "kind", ...}`` with the counts of each source.
+        keys: each key that was used.
+        missing: each key that was asked for and did not come.
+        sources: the counts of each source.
         failures: the first items that did not come out, each with its reason.
         failed: how many did not.
         requester_certificate: DER, of the key that signs.
@@ -71,19 +77,43 @@ class Case:
     key_owner: str
     host: str
     reason: str
-    keys: list[dict]
-    sources: list[dict]
-    failures: list[dict]
+    keys: list[UsedKeyRow]
+    sources: list[SourceRow]
+    failures: list[FailureRow]
     failed: int
     requester_certificate: bytes = field(repr=False)
-    missing: list[dict] = field(default_factory=list)
+    missing: list[MissingKeyRow] = field(default_factory=list)
+
+
+class ListSummary(TypedDict):
+    """The JSON form of a ``ChecksumList``."""
+
+    files: int
+    sha256: str
+
+
+class Summary(TypedDict):
+    """The members of a ``RecoveredData`` statement that are reported, in their JSON form."""
+
+    request_id: str
+    key_owner: str
+    host: str
+    reason: str
+    created: str
+    keys: list[UsedKeyRow]
+    missing: list[MissingKeyRow]
+    sources: list[SourceRow]
+    failures: list[FailureRow]
+    failed: int
+    outputs: ListSummary
+    inputs: ListSummary
 
 
 @dataclass(frozen=True)
 class Verified:
     """A sealed folder as it was found: the summary, when its signature verifies, and what is wrong with the rest."""
 
-    summary: dict
+    summary: Summary
     signer: bytes
     digest: str
     problems: tuple[str, ...]
@@ -154,11 +184,11 @@ def verify(folder: str, certificate: bytes | None) -> Verified:
         raise SignatureInvalid(
             f"it is signed by another requester's key ({key_id_of_certificate(named)[:16]}...): give its certificate"
         )
-    summary = json.loads(RecoveredData.verify(envelope, signer).dump())
+    summary: Summary = json.loads(RecoveredData.verify(envelope, signer).dump())
     return Verified(summary, signer, canonical.hash_bytes(envelope), tuple(_find_problems(folder, summary)))
 
 
-def _find_problems(folder: str, summary: dict) -> Iterator[str]:
+def _find_problems(folder: str, summary: Summary) -> Iterator[str]:
     for name, listed in ((OUTPUTS, summary["outputs"]), (SOURCES, summary["inputs"])):
         try:
             if digest_of(os.path.join(folder, name)) != listed["sha256"]:

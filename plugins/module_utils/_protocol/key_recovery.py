@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps, relays and rows of key_recovery. It also has the steps in approvals.py."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest, LogHead
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of ``keys``."""
+
+    key_id: str
+    pin: str | None
+    extractable: bool
+    mode: str
+    owner: str | None
+    group: str | None
+    certificates_path: str | None
+    certificate: str | None
+
+
+class IntoOption(TypedDict):
+    """The option ``into``."""
+
+    folder: str
+    passphrase: str | None
+    mode: str
+    owner: str | None
+    group: str | None
+
+
+class Options(StateDirOptions):
+    """The module's options."""
+
+    agent_files: str | None
+    request_id: str
+    keys: list[KeyItem] | None
+    into: IntoOption | None
+
+
+class RecoverRequest(KeysRequest):
+    """The requested keys, and the log head for their receipts."""
+
+    head: LogHead
+
+
+class RecoverReply(TypedDict):
+    """What remains for the step ``close``."""
+
+    #: The IDs of recovered keys that the pending request does not record as recovered yet.
+    unclosed: list[str]
+
+
+#: Why a key was not recovered.
+Refusal = TypedDict("Refusal", {"class": str, "message": str})
+
+
+class Row(TypedDict):
+    """The result for one key. ``group`` and the members after it are empty unless this run recovered the key."""
+
+    key: str
+    key_id: str
+    certificates: list[str]
+    changed: bool
+    refusal: Refusal | None
+    group: str | None
+    agents: list[str]
+    agent_ids: list[str]
+    record: int | None
+    usage: str | None
+    problems: list[str]
+
+
+RECOVER: Step[RecoverRequest, RecoverReply, Row] = Step("recover")

@@ -1,0 +1,90 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step, relays and rows of lost_key_info."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import SubjectAndExpiry
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(ExistingKeyItem):
+    """An item of ``keys``."""
+
+    pin: str | None
+
+
+class Options(StateDirOptions):
+    """The module's options."""
+
+    former_host: str | None
+    key_owner: str | None
+    places: list[str] | None
+    keys: list[KeyItem]
+
+
+class PendingRequest(TypedDict):
+    """A recovery request of this host that has not expired."""
+
+    request_id: str
+    key_ids: list[str]
+    expires: str
+
+
+class InspectReply(TypedDict):
+    """What the host's state directory contains."""
+
+    #: The key ID that a receipt expects at each relayed key reference.
+    receipted: dict[str, str]
+    requests: list[PendingRequest]
+
+
+class InspectRow(TypedDict):
+    """What the host found for an item of ``keys``."""
+
+    key: str
+    exists: bool
+    key_id: str | None
+    problem: str | None
+
+
+class KeyState(TypedDict):
+    """The members of a result that compare a key location with the vault."""
+
+    key: str
+    state: str
+    problem: str | None
+    key_id: str | None
+    named: bool
+    #: The IDs of other keys that were archived from this location.
+    earlier: list[str]
+
+
+class ArchiveFacts(TypedDict):
+    """The members of a result that come from the key's records; empty if there is none."""
+
+    key_owner: str | None
+    usage: str | None
+    algorithm: str | None
+    first_archived: str | None
+    last_archived: str | None
+    certificates: list[SubjectAndExpiry]
+
+
+class KeyDescription(KeyState, ArchiveFacts):
+    """A result without its text."""
+
+
+class Row(KeyDescription):
+    """The result for one key location."""
+
+    text: str
+
+
+#: The relay to the host lists the key references at which the vault expects no key.
+INSPECT: Step[list[str], InspectReply, InspectRow] = Step("look")

@@ -1,0 +1,77 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step, relays and rows of recovery_request."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyItem(TypedDict):
+    """An item of ``keys``."""
+
+    key_id: str
+    key: str | None
+    pin: str | None
+
+
+class Options(StateDirOptions):
+    """The module's options."""
+
+    agent_files: str | None
+    keys: list[KeyItem] | None
+    key_owner: str
+    reason: str
+    expires_in: str
+    signing_key: str
+    signing_key_passphrase: str | None
+    signing_key_pin: str | None
+    signing_certificate: str
+
+
+class PostQuantumKeyPair(TypedDict):
+    """A one-time ML-KEM key that the controller generated, in base64."""
+
+    private: str
+    public: str
+
+
+class CreateRequest(TypedDict):
+    """The controller's input for a new recovery request."""
+
+    host: str
+    post_quantum_key: PostQuantumKeyPair | None
+
+
+class CreateReply(TypedDict):
+    """The signed recovery request, in base64. There is no reply if the request is only predicted."""
+
+    envelope: str
+
+
+class Row(TypedDict):
+    """A requested key."""
+
+    key_id: str
+
+
+class ReturnValues(TypedDict):
+    """The additional return values. If the request is only predicted, the module returns None for both."""
+
+    request_id: str
+    expires: str
+
+
+class AgentFiles(TypedDict):
+    """The additional return values for the option ``agent_files``."""
+
+    agent_files: list[str]
+    former_agent_files: list[str]
+
+
+CREATE: Step[CreateRequest, CreateReply | None, Row] = Step("request")
