@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import name_constraints
@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     identity,
     pem,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import LinkOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     certificate_reading,
     further_extensions,
@@ -148,9 +149,14 @@ class Authority:
         return certificate_signature.identify_issuer(self.chain[0].public_key(), self.chain[0])
 
 
-def make_links(options: Mapping[str, Any]) -> list[x509.ExtensionType]:
+def make_links(options: LinkOptions) -> list[x509.ExtensionType]:
     """The extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``; raises OptionError."""
-    urls = {name: options[name] for name in ("crl_url", "ca_issuers_url", "ocsp_url") if options.get(name)}
+    given = {
+        "crl_url": options.get("crl_url"),
+        "ca_issuers_url": options.get("ca_issuers_url"),
+        "ocsp_url": options.get("ocsp_url"),
+    }
+    urls = {name: url for name, url in given.items() if url}
     for name, url in urls.items():
         if not re.fullmatch(r"[a-z]+://[!-~]+", url):
             raise OptionError(f"{name}: not an ASCII URL, such as http://pki.example.com/ca.crl")

@@ -18,6 +18,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import algorithm_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
+    PartialContentOptions,
+    RequestOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, request_profiles
@@ -26,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import for
 _LIMIT = 1024 * 1024
 
 
-def check_request(request: dict, usage: str, algorithm: str) -> None:
+def check_request(request: RequestOptions, usage: str, algorithm: str) -> None:
     """Check the option ``request`` before there is a key.
 
     Raises:
@@ -41,14 +45,19 @@ def check_request(request: dict, usage: str, algorithm: str) -> None:
     read_wanted(request, usage, "0" * 64, algorithm)
 
 
-def read_wanted(request: dict, usage: str, key_id: str, algorithm: str) -> request_profiles.Content:
+def read_wanted(request: RequestOptions, usage: str, key_id: str, algorithm: str) -> request_profiles.Content:
     """What the options ask for.
 
     Raises:
         OptionError: one is wrong, or not allowed for the usage.
     """
-    lists = {name: request.get(name) or [] for name in ("subject_alt_name", "extended_key_usage", "extensions")}
-    item = {**lists, "subject": request.get("subject"), "certificate_authority": False}
+    item = PartialContentOptions(
+        subject=request.get("subject"),
+        subject_alt_name=request.get("subject_alt_name") or [],
+        extended_key_usage=request.get("extended_key_usage") or [],
+        extensions=request.get("extensions") or [],
+        certificate_authority=False,
+    )
     return request_profiles.read_wanted(item, usage, key_id, algorithm)
 
 
@@ -61,7 +70,7 @@ class KeptRequests:
     def _find_path(self, key_id: str) -> str:
         return os.path.join(self._state_dir, "certificate_requests", f"{key_id}.pem")
 
-    def sign(self, request: dict, draft: Draft) -> bytes:
+    def sign(self, request: RequestOptions, draft: Draft) -> bytes:
         """The request of a key that can still sign.
 
         Raises:

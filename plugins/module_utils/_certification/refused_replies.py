@@ -15,6 +15,10 @@ import os
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
+    RefusalNote,
+    RefusedCertificate,
+)
 
 _FORMAT = "keyops-refused/1"
 #: What the controller gets of a note; ``order`` is the digest of what was requested from which issuer.
@@ -26,7 +30,7 @@ def locate_note(state_dir: str, certificate_path: str) -> str:
     return os.path.join(state_dir, "refused", f"{canonical.hash_bytes(os.fsencode(certificate_path))[:32]}.json")
 
 
-def read_note(state_dir: str, certificate_path: str) -> dict[str, str]:
+def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
     """``FIELDS``, which are empty without a note, and the ``path`` of the note; raises StateError if it is damaged."""
     path = locate_note(state_dir, certificate_path)
     existing = safe_files.read_existing(path)
@@ -34,17 +38,29 @@ def read_note(state_dir: str, certificate_path: str) -> dict[str, str]:
         value = canonical.load_object(existing.content, _FORMAT, FIELDS) if existing else {}
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
-    return {"path": path, **{name: value.get(name, "") for name in FIELDS}}
+    return {
+        "path": path,
+        "order": value.get("order", ""),
+        "serial": value.get("serial", ""),
+        "problem": value.get("problem", ""),
+        "reply": value.get("reply", ""),
+    }
 
 
-def keep(state_dir: str, refused: dict) -> None:
+def keep(state_dir: str, refused: RefusedCertificate) -> None:
     """Store ``content`` under its serial number, and then the note for ``path``."""
     content = refused["content"].encode()
     note_path = locate_note(state_dir, refused["path"])
     directory = os.path.dirname(note_path)
     # Two CAs may use the same serial number.
     reply = os.path.join(directory, f"{refused['serial']}-{canonical.hash_bytes(content)[:8]}.pem")
-    note = {"format": _FORMAT, "reply": reply, **{name: refused[name] for name in ("order", "serial", "problem")}}
+    note = {
+        "format": _FORMAT,
+        "reply": reply,
+        "order": refused["order"],
+        "serial": refused["serial"],
+        "problem": refused["problem"],
+    }
     safe_files.make_private_folder(directory)
     safe_files.replace_all([safe_files.NewFile(reply, content), safe_files.NewFile(note_path, canonical.dumps(note))])
 

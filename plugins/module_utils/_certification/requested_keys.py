@@ -28,13 +28,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 
 #: A certificate has less.
 _LIMIT = 1024 * 1024
 
 
-def read_key(item: dict, check_mode: bool, tokens: Any) -> Any:
+def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
     """The PrivateKey of a file, or the TokenKey (requests_by_tokens.py) of a token."""
     on_token = reference.is_token(item["key"])
     path = "" if on_token else reference.parse_path(item["key"]).path
@@ -46,7 +47,7 @@ def read_key(item: dict, check_mode: bool, tokens: Any) -> Any:
     return key or key_bundles.load(read_content(path), item["passphrase"])
 
 
-def content_of(item: dict, key: Any, usage: str, statement: Any) -> request_profiles.Content:
+def content_of(item: KeyItem, key: Any, usage: str, statement: Any) -> request_profiles.Content:
     """What the key's request is to say.
 
     Raises:
@@ -57,11 +58,11 @@ def content_of(item: dict, key: Any, usage: str, statement: Any) -> request_prof
     return _read_wanted(item, key, usage) if isinstance(key, PrivateKey) else key.content(item, usage)
 
 
-def _read_wanted(item: dict, key: Any, usage: str) -> request_profiles.Content:
+def _read_wanted(item: KeyItem, key: Any, usage: str) -> request_profiles.Content:
     return request_profiles.read_wanted(item, usage, key.facts.key_id, key.facts.algorithm)
 
 
-def statement_of(item: dict, key: Any, tokens: Any) -> Any:
+def statement_of(item: KeyItem, key: Any, tokens: Any) -> Any:
     """What signs the request of a key that cannot sign (possession_statement.py); None for keys that can."""
     options = item.get("possession")
     if not _algorithms.can_only_agree(key.facts.algorithm):
@@ -86,7 +87,7 @@ def statement_of(item: dict, key: Any, tokens: Any) -> Any:
         raise OptionError(f"possession.{error}") from error
 
 
-def usage_of(item: dict, key: Any) -> str:
+def usage_of(item: KeyItem, key: Any) -> str:
     """The usage that the key carries; the option's where it carries none."""
     declared = item["usage"]
     bound = key.facts.bound_usage if isinstance(key, PrivateKey) else key.usage(declared)
@@ -113,7 +114,7 @@ def _check_can_request(usage: str, algorithm: str, is_stated: bool) -> None:
         raise AlgorithmError(f"the key is too weak ({algorithm}) to be certified; generate one of at least rsa-2048")
 
 
-def check_archived(item: dict, key: Any, usage: str, state_dir: str, check_mode: bool) -> str | None:
+def check_archived(item: KeyItem, key: Any, usage: str, state_dir: str, check_mode: bool) -> str | None:
     """Refuse a nonsigning key without a fitting receipt.
 
     In check mode the reason is returned instead, since the same run may archive the key.

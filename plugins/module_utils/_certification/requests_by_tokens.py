@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.kept_requests import KeptRequests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -26,6 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import Asked, OpenTokens, named
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
@@ -35,7 +37,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_CONTENT = ("subject", "subject_alt_name", "extended_key_usage", "extensions")
+_CONTENT: Final = ("subject", "subject_alt_name", "extended_key_usage", "extensions")
 
 
 def _show(content: request_profiles.Content) -> str:
@@ -79,7 +81,7 @@ class TokenKey:
             raise OptionError("usage: is missing; a token does not show which of the signing usages its key has")
         return declared if declared in usages.SIGNING else bound
 
-    def content(self, item: dict, usage: str) -> request_profiles.Content:
+    def content(self, item: ContentOptions, usage: str) -> request_profiles.Content:
         """What the request is to say.
 
         Raises:
@@ -127,7 +129,7 @@ class TokenKey:
 class TokenKeys:
     """The keys on tokens that a task names; a context in which they can sign."""
 
-    def __init__(self, items: Sequence[dict], state_dir: str, check_mode: bool) -> None:
+    def __init__(self, items: Sequence[KeyAccess], state_dir: str, check_mode: bool) -> None:
         """
         Args:
             items: those of the option ``keys``, and of ``possession`` in them, that are on tokens.
@@ -161,7 +163,7 @@ class TokenKeys:
         """Close the tokens."""
         self._tokens.__exit__(*raised)
 
-    def signer(self, options: dict) -> Signer:
+    def signer(self, options: KeyAccess) -> Signer:
         """The key of the option ``possession``.
 
         Raises:
@@ -183,7 +185,7 @@ class TokenKeys:
 
         return Signer(serialization.load_der_public_key(facts.public_key), sign)
 
-    def key(self, item: dict) -> TokenKey | None:
+    def key(self, item: KeyAccess) -> TokenKey | None:
         """The item's key, or None when there is none.
 
         Raises:

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     pem,
     reference,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
 
@@ -50,19 +51,21 @@ except ImportError as error:
 _TRIALS = {"encryption_key": agent_trial.try_share, "wrapping_key": agent_trial.try_session_key}
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
+    paths = _list_paths(params)
     names = [f"{purpose}_certificate" for purpose in _choose_purposes(params)]
-    missing = [name for name in names if safe_files.read_existing(params[name], KEY_FILE_LIMIT) is None]
+    missing = [name for name in names if safe_files.read_existing(paths[name], KEY_FILE_LIMIT) is None]
     _check_kept(params, missing)
     kept = {
-        params[name]: _load_certificate(safe_files.read_file(params[name], KEY_FILE_LIMIT), name)
+        paths[name]: _load_certificate(safe_files.read_file(paths[name], KEY_FILE_LIMIT), name)
         for name in names
         if name not in missing
     }
     agent_certificate.require_unexpired(kept, times.now())
-    tried = [name for name in _TRIALS if params.get(name) is not None]
+    trial_keys = {"encryption_key": params.get("encryption_key"), "wrapping_key": params.get("wrapping_key")}
+    tried = [name for name in _TRIALS if trial_keys[name] is not None]
     if (missing or tried) and not _to_come(task):
         with personal_keys.opened(params, [*(["signing_key"] if missing else []), *tried]) as keys:
             files = _issue(params, missing, keys[0]) if missing else []
@@ -70,10 +73,10 @@ def run(task: HostTask) -> FlowResult:
                 _TRIALS[name](name, _find_certificate(params, files, name.replace("_key", "_certificate")), key)
         if files and not task.check_mode:
             safe_files.write_new(files)
-    return FlowResult(bool(missing), [_describe(params[name], name in missing, task.check_mode) for name in names])
+    return FlowResult(bool(missing), [_describe(paths[name], name in missing, task.check_mode) for name in names])
 
 
-def _describe(path: str, is_new: bool, check_mode: bool) -> dict:
+def _describe(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
     """A certificate's row of the result. The file of a team's own authority may hold more than the certificate."""
     if is_new and check_mode:
         return {"path": path, "changed": True, "certificate": None}
@@ -82,51 +85,68 @@ def _describe(path: str, is_new: bool, check_mode: bool) -> dict:
     return {"path": path, "changed": is_new, "certificate": text}
 
 
-def _find_certificate(params: dict, files: list[safe_files.NewFile], name: str) -> Any:
+def _find_certificate(params: protocol.Options, files: list[safe_files.NewFile], name: str) -> Any:
     """The certificate of this option, which is there or about to be written."""
-    if params.get(name) is None:
+    paths = _list_paths(params)
+    if name not in paths:
         raise OptionError(f"{name}: is missing, but is required to test {name.replace('_certificate', '_key')}")
-    made = [file.content for file in files if file.path == params[name]]
-    return _load_certificate(made[0] if made else safe_files.read_file(params[name], KEY_FILE_LIMIT), name)
+    made = [file.content for file in files if file.path == paths[name]]
+    return _load_certificate(made[0] if made else safe_files.read_file(paths[name], KEY_FILE_LIMIT), name)
 
 
-def _choose_purposes(params: dict) -> list[str]:
-    has_both = [params.get(f"wrapping_{what}") is not None for what in ("request", "certificate")]
+def _list_paths(params: protocol.Options) -> dict[str, str]:
+    """Return the paths of the CSRs and certificates that the task names, by option."""
+    paths = {
+        "signing_request": params["signing_request"],
+        "signing_certificate": params["signing_certificate"],
+        "encryption_request": params["encryption_request"],
+        "encryption_certificate": params["encryption_certificate"],
+        "wrapping_request": params.get("wrapping_request"),
+        "wrapping_certificate": params.get("wrapping_certificate"),
+    }
+    return {option: path for option, path in paths.items() if path is not None}
+
+
+def _choose_purposes(params: protocol.Options) -> list[str]:
+    has_both = [params.get("wrapping_request") is not None, params.get("wrapping_certificate") is not None]
     if has_both[0] != has_both[1]:
         raise OptionError("wrapping_certificate: it must be used together with wrapping_request; give both or neither")
     wrapping = ["wrapping"] if has_both[0] else []
     return ["signing", "encryption", *wrapping]
 
 
-def _check_kept(params: dict, missing: list[str]) -> None:
+def _check_kept(params: protocol.Options, missing: list[str]) -> None:
     """Raise OptionError when an existing certificate is not for the key of its request."""
+    paths = _list_paths(params)
     for purpose in _choose_purposes(params):
         name = f"{purpose}_certificate"
-        request = safe_files.read_existing(params[f"{purpose}_request"], KEY_FILE_LIMIT)
+        request = safe_files.read_existing(paths[f"{purpose}_request"], KEY_FILE_LIMIT)
         if name in missing or request is None:
             continue
         asked = _request_in(request.content, f"{purpose}_request")
-        kept = _load_certificate(safe_files.read_file(params[name], KEY_FILE_LIMIT), name)
+        kept = _load_certificate(safe_files.read_file(paths[name], KEY_FILE_LIMIT), name)
         ids = [identity.key_id_of_public_key(request.public_key()) for request in (asked, kept)]
         if ids[0] != ids[1]:
             raise OptionError(
-                f"{name}: the certificate at {params[name]} is for another key than {purpose}_request; if the agent "
+                f"{name}: the certificate at {paths[name]} is for another key than {purpose}_request; if the agent "
                 "has new keys, move its old certificates away"
             )
 
 
-def _to_come(task: HostTask) -> bool:
+def _to_come(task: HostTask[protocol.Options]) -> bool:
     """Whether this check run would have made key and requests only now."""
     params = task.params
-    paths = [params[f"{purpose}_request"] for purpose in _choose_purposes(params)]
+    files = _list_paths(params)
+    paths = [files[f"{purpose}_request"] for purpose in _choose_purposes(params)]
     if not reference.is_token(params["signing_key"]):
         paths.append(reference.parse_path(params["signing_key"]).path)
     return task.check_mode and any(safe_files.read_existing(path, KEY_FILE_LIMIT) is None for path in paths)
 
 
-def _issue(params: dict, missing: list[str], key: Any) -> list[safe_files.NewFile]:
+def _issue(params: protocol.Options, missing: list[str], key: Any) -> list[safe_files.NewFile]:
+    paths = _list_paths(params)
     requests = {
-        purpose: _request(params[f"{purpose}_request"], f"{purpose}_request") for purpose in _choose_purposes(params)
+        purpose: _request(paths[f"{purpose}_request"], f"{purpose}_request") for purpose in _choose_purposes(params)
     }
     key_ids = {purpose: identity.key_id_of_public_key(request.public_key()) for purpose, request in requests.items()}
     if key_ids["signing"] != identity.key_id_of_private_key(key):
@@ -142,7 +162,7 @@ def _issue(params: dict, missing: list[str], key: Any) -> list[safe_files.NewFil
     identifier = certificate_signature.identify_issuer(key.public_key(), kept)
     named = {f"{purpose}_certificate": request for purpose, request in requests.items()}
     return [
-        safe_files.NewFile(params[name], _make_certificate(named[name], issuer, identifier, key, params["days"]), 0o644)
+        safe_files.NewFile(paths[name], _make_certificate(named[name], issuer, identifier, key, params["days"]), 0o644)
         for name in missing
     ]
 

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_post_quantum_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     agent_certificate,
     post_quantum_keys,
@@ -43,7 +44,7 @@ except ImportError as error:
     note_missing_library(error)
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
     check_new_passphrase(params["passphrase"])
@@ -52,7 +53,7 @@ def run(task: HostTask) -> FlowResult:
     existing = safe_files.read_key_file(params["key"], KEY_FILE_LIMIT)
     certificate = safe_files.read_existing(params["certificate"], KEY_FILE_LIMIT)
     made = [path for path, file in ((params["key"], existing), (params["certificate"], certificate)) if file is None]
-    rows = [{"path": params[name], "changed": params[name] in made} for name in ("key", "certificate")]
+    rows = [protocol.Row(path=path, changed=path in made) for path in (params["key"], params["certificate"])]
     rows[1]["certificate"] = _read_kept(params["certificate"], certificate.content) if certificate else None
     if certificate and not existing:
         raise OptionError(
@@ -91,7 +92,7 @@ def _read_kept(path: str, content: bytes) -> str:
     return certificate.public_bytes(serialization.Encoding.PEM).decode("ascii")
 
 
-def _read_key(content: bytes, params: dict) -> Any:
+def _read_key(content: bytes, params: protocol.Options) -> Any:
     try:
         return post_quantum_keys.read_file(content, params["passphrase"])
     except KeyopsError as error:
@@ -116,7 +117,7 @@ def _require_same_key(content: bytes, key: Any) -> None:
         )
 
 
-def _certify(params: dict, key: Any) -> bytes:
+def _certify(params: protocol.Options, key: Any) -> bytes:
     """PEM of a certificate that allows keyEncipherment and nothing else."""
     signing = agent_certificate.read_certificate(
         safe_files.read_file(params["signing_certificate"], KEY_FILE_LIMIT), "signing_certificate", None

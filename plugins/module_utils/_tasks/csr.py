@@ -10,16 +10,15 @@
 
 The request of a nonsigning key on a token was made with the key (kept_requests.py), and is handed out here.
 A nonsigning key is certified only when this host's receipt shows that it is archived: otherwise messages would be
-encrypted to a key that can still be lost. Step ``ask``, for a controller with a vault: when such keys are to be
-certified, nothing is changed, and the relay is ``{"unconfirmed": [{"key", "key_id", "sealed_key"}]}`` by the receipts.
-Archives that the vault has just confirmed come in the relay ``{"confirmed": {key ID: sealed key}}``.
+encrypted to a key that can still be lost. A controller with a vault uses the step ``ask``, to confirm those archives
+before anything is changed.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -37,6 +36,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 
 #: A request with thousands of names has less.
@@ -63,7 +64,7 @@ class _Planned:
         statement: what signs the request of a key that cannot sign, or None.
     """
 
-    item: dict = field(repr=False)
+    item: protocol.KeyItem = field(repr=False)
     path: str
     mode: int | None
     key: Any = None
@@ -87,25 +88,26 @@ class _Planned:
         return safe_files.needs_attributes(self.existing, self.mode, self.item["owner"], self.item["group"])
 
     @property
-    def protection(self) -> dict:
+    def protection(self) -> safe_files.Protection:
         """Mode, owner and group of the file that is written; what is not named is as in the one that it replaces."""
         return choose_next_protection(self.existing, self.mode, self.item["owner"], self.item["group"], _MODE, _MODE)
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.AskReply, protocol.Row]:
     """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
         opened = _open_tokens(task, state_dir, stack)
         planned = [_plan(item, state_dir, task.check_mode, opened) for item in task.params["keys"]]  # 1
-        unconfirmed = _list_unconfirmed(planned, state_dir, task.relay) if task.step == "ask" else []
-        if unconfirmed:
-            return FlowResult(False, [], relay={"unconfirmed": unconfirmed})
+        if task.step == protocol.ASK.name:
+            unconfirmed = _list_unconfirmed(planned, state_dir, task.read_relay(protocol.ASK))
+            if unconfirmed:
+                return FlowResult(False, [], relay=protocol.AskReply(unconfirmed=unconfirmed))
         return _request(task, planned)
 
 
-def _open_tokens(task: HostTask, state_dir: str, stack: contextlib.ExitStack) -> Any:
+def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> Any:
     """The keys on tokens, open until the end of the task; None without any."""
     named = [plan for item in task.params["keys"] for plan in (item, item.get("possession")) if plan is not None]
     items = [plan for plan in named if reference.is_token(plan["key"])]
@@ -120,10 +122,12 @@ def _open_tokens(task: HostTask, state_dir: str, stack: contextlib.ExitStack) ->
     return stack.enter_context(TokenKeys(items, state_dir, task.check_mode))
 
 
-def _list_unconfirmed(planned: Sequence[_Planned], state_dir: str, relay: Any) -> list[dict]:
+def _list_unconfirmed(
+    planned: Sequence[_Planned], state_dir: str, relay: protocol.AskRequest | None
+) -> list[protocol.UnconfirmedKey]:
     """The nonsigning keys that are to be certified on the strength of their receipts, and that nobody has confirmed."""
     confirmed = relay["confirmed"] if relay else {}
-    asked = []
+    asked: list[protocol.UnconfirmedKey] = []
     for plan in planned:
         if plan.key is None or not plan.rewrites or plan.usage in usages.SIGNING or not plan.item["require_receipt"]:
             continue
@@ -135,7 +139,9 @@ def _list_unconfirmed(planned: Sequence[_Planned], state_dir: str, relay: Any) -
     return asked
 
 
-def _request(task: HostTask, planned: Sequence[_Planned]) -> FlowResult:
+def _request(
+    task: HostTask[protocol.Options], planned: Sequence[_Planned]
+) -> FlowResult[protocol.AskReply, protocol.Row]:
     changed = [plan.rewrites or plan.adjusts for plan in planned]
     written: dict[str, bytes] = {}
     if not task.check_mode:
@@ -148,7 +154,7 @@ def _request(task: HostTask, planned: Sequence[_Planned]) -> FlowResult:
     )
 
 
-def _check_paths(items: Sequence[dict]) -> None:
+def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every request has an absolute path of its own, which is no key's."""
     files = [item["key"] for item in items if not reference.is_token(item["key"])]
     taken = {os.path.realpath(reference.parse_path(key).path): "is a key file" for key in files}
@@ -161,30 +167,41 @@ def _check_paths(items: Sequence[dict]) -> None:
         taken[place] = "is named twice"
 
 
-def _plan(item: dict, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+def _plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
     try:
         return _plan_readable(item, state_dir, check_mode, tokens)
     except KeyopsError as error:
         raise type(error)(f"{item['key']}: {error}") from error
 
 
-def _plan_readable(item: dict, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
-    place = {"item": item, "path": os.path.normpath(item["path"]), "mode": _read_mode(item["mode"])}
+def _plan_readable(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+    path = os.path.normpath(item["path"])
+    mode = _read_mode(item["mode"])
     key = keys.read_key(item, check_mode, tokens)
     if key is None:
         request_profiles.names(item)
-        return _Planned(**place)
+        return _Planned(item, path, mode)
     usage = keys.usage_of(item, key)
     warning = keys.check_archived(item, key, usage, state_dir, check_mode)
     statement = keys.statement_of(item, key, tokens)
     content = keys.content_of(item, key, usage, statement)
-    existing, before = _read_existing(place["path"], statement.read if statement else request_profiles.read)
+    existing, before = _read_existing(path, statement.read if statement else request_profiles.read)
     if before != content:
-        safe_files.check_target(place["path"], item["owner"], item["group"])
+        safe_files.check_target(path, item["owner"], item["group"])
     if content.challenge_password:
-        place["mode"] = _choose_secret_mode(_read_mode(item["mode"]), existing)
-    more = {"content": content, "existing": existing, "before": before, "statement": statement}
-    return _Planned(**place, key=key, usage=usage, warning=warning, **more)
+        mode = _choose_secret_mode(mode, existing)
+    return _Planned(
+        item,
+        path,
+        mode,
+        key=key,
+        usage=usage,
+        content=content,
+        existing=existing,
+        before=before,
+        warning=warning,
+        statement=statement,
+    )
 
 
 def _read_mode(text: str | None) -> int | None:
@@ -258,25 +275,32 @@ def _sign(plan: _Planned) -> bytes:
     )
 
 
-def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> dict:
+def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.Row:
     kept = plan.existing.content if plan.existing and not plan.rewrites else None
     request = None if plan.content and plan.content.challenge_password else written or kept
-    facts = plan.content.facts() if plan.content else {}
+    facts = plan.content.facts() if plan.content else None
     return {
         "key": plan.item["key"],
         "path": plan.path,
         "usage": plan.usage or plan.item["usage"],
         "changed": changed,
         "algorithm": plan.key.facts.algorithm if plan.key else None,
-        **{name: facts.get(name) for name in ("key_id", "subject", "subject_alt_name", "key_usage")},
-        **{name: facts.get(name) for name in ("extended_key_usage", "certificate_authority", "extensions")},
+        "key_id": facts["key_id"] if facts else None,
+        "subject": facts["subject"] if facts else None,
+        "subject_alt_name": facts["subject_alt_name"] if facts else None,
+        "key_usage": facts["key_usage"] if facts else None,
+        "extended_key_usage": facts["extended_key_usage"] if facts else None,
+        "certificate_authority": facts["certificate_authority"] if facts else None,
+        "extensions": facts["extensions"] if facts else None,
         "request": request.decode("ascii", "replace") if request else None,
     }
 
 
-def _compare(plan: _Planned) -> dict:
-    after = plan.content.facts() if plan.content else {"key_id": "of a key that is not generated yet"}
-    before = plan.before.facts() if plan.before else {}
+def _compare(plan: _Planned) -> Diff:
+    after: Mapping[str, object] = (
+        plan.content.facts() if plan.content else {"key_id": "of a key that is not generated yet"}
+    )
+    before: Mapping[str, object] = plan.before.facts() if plan.before else {}
     if plan.existing:
         before = {
             **before,

@@ -4,13 +4,12 @@
 
 """The files of requests and certificates, for key_certificate: the controller judges, and this reads and writes.
 
-Step ``look``: the existing files, as results. Nothing but certificates and requests leaves the host, whatever the paths
-name. Step ``write``: the relay is ``{"write": [{"path", "content", "digest", "asked"}], "remove": [paths],
-"refused": [...]}``, and the results are ``{"path", "replaced"}``. A file is replaced whole, and only while it is as it
-was looked at. The certificate that it had is kept first (installed_certificates.py). The relay that comes back has the
-note of each refused reply by its path (refused_replies.py).
+Step ``look``: nothing but certificates and requests leaves the host, whatever the paths name.
 
-Steps ``publish`` and ``withdraw``: the relay is ``{"webroot", "challenges"}`` (webroot_challenges.py).
+Step ``write``: a file is replaced whole, and only while it is as it was looked at. The certificate that it had is kept
+first (installed_certificates.py). Refused replies are kept, too (refused_replies.py).
+
+Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     choose_next_protection,
@@ -39,46 +38,47 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-
-#: Behind the path of a certificate, where tasks of the user's own put what their issuer gave.
-HANDED_OVER = ".issued"
 
 #: Of a new certificate, and the widest: everybody may read it.
 _MODE = 0o644
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
-    if task.step in ("publish", "withdraw"):
+    if task.step in (protocol.PUBLISH.name, protocol.WITHDRAW.name):
         # Not at the top: only an ACME order needs it.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import webroot_challenges
 
-        change = webroot_challenges.publish if task.step == "publish" else webroot_challenges.withdraw
-        change(task.relay["webroot"], task.relay["challenges"])
+        change = webroot_challenges.publish if task.step == protocol.PUBLISH.name else webroot_challenges.withdraw
+        published = task.read_relay(protocol.PUBLISH)  # both steps have the same relay
+        change(published["webroot"], published["challenges"])
         return FlowResult(False, [])
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    if task.step == "write":
-        for refused in task.relay["refused"]:
+    if task.step == protocol.WRITE.name:
+        request = task.read_relay(protocol.WRITE)
+        for refused in request["refused"]:
             refused_replies.keep(state_dir, refused)
-        rows = _write(task.relay["write"], {item["certificate"]: item for item in task.params["keys"]}, state_dir)
-        for path in task.relay["remove"]:
+        rows = _write(request["write"], {item["certificate"]: item for item in task.params["keys"]}, state_dir)
+        for path in request["remove"]:
             safe_files.remove(path)
         for row in rows:
             refused_replies.forget(state_dir, row["path"])
-        notes = {one["path"]: refused_replies.read_note(state_dir, one["path"]) for one in task.relay["refused"]}
+        notes: protocol.WriteReply = {
+            one["path"]: refused_replies.read_note(state_dir, one["path"]) for one in request["refused"]
+        }
         return FlowResult(True, rows, relay=notes)
     _check_paths(task.params["keys"])
     return FlowResult(False, [_look_at(item, state_dir) for item in task.params["keys"]])
 
 
-def _check_paths(items: Sequence[dict]) -> None:
+def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every file has an absolute path of its own."""
     taken: set[str] = set()
     for item in items:
-        for option in ("path", "certificate"):
-            path = item[option]
+        for option, path in (("path", item["path"]), ("certificate", item["certificate"])):
             if not os.path.isabs(path):
                 raise OptionError(f"{option}: {path!r} is not an absolute path")
             place = os.path.realpath(path)
@@ -87,16 +87,19 @@ def _check_paths(items: Sequence[dict]) -> None:
             taken.add(place)
 
 
-def _look_at(item: dict, state_dir: str) -> dict:
+def _look_at(item: protocol.KeyItem, state_dir: str) -> protocol.LookRow:
     request = _read(item["path"], certificate_parts.REQUEST)
     found = _read_certificate(item)
-    row: dict = {name: file.text if file else "" for name, file in (("request", request), ("certificate", found))}
-    row["issued"] = "" if item["issued"] else _read_handed_over(item["certificate"] + HANDED_OVER)
-    has_both = bool(row["request"] and row["certificate"])
+    request_text = request.text if request else ""
+    certificate_text = found.text if found else ""
+    issued = "" if item["issued"] else _read_handed_over(item["certificate"] + protocol.HANDED_OVER)
+    has_both = bool(request_text and certificate_text)
     note = installed_certificates.read_note(state_dir, found)
-    facts = _read_key_facts(item) if row["certificate"] and not (note and has_both) else None
+    facts = _read_key_facts(item) if certificate_text and not (note and has_both) else None
     return {
-        **row,
+        "request": request_text,
+        "certificate": certificate_text,
+        "issued": issued,
         "digest": found.digest if found else "",
         "newer": has_both and _read_time_of_change(item["path"]) > _read_time_of_change(item["certificate"]),
         "asked": note.asked if note else "",
@@ -107,7 +110,7 @@ def _look_at(item: dict, state_dir: str) -> dict:
     }
 
 
-def _read_key_facts(item: dict) -> KeyFacts | None:
+def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
     """None where the task does not let us see the key."""
     if not item["key"] or not os.path.isabs(item["key"]):
         return None
@@ -117,7 +120,7 @@ def _read_key_facts(item: dict) -> KeyFacts | None:
         return None
 
 
-def _read_certificate(item: dict) -> CertificateFile | None:
+def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
     if item["certificate"].endswith(".next") and not key_bundles.is_wanted(item):  # it may be as a CA sent it
         reply = _read_reply(item["certificate"])
         request = _read(item["path"], certificate_parts.REQUEST)
@@ -125,7 +128,7 @@ def _read_certificate(item: dict) -> CertificateFile | None:
     if not key_bundles.is_wanted(item):
         return _read(item["certificate"], certificate_parts.CERTIFICATE)
     found = certificate_files.read(item["certificate"], item["passphrase"])
-    if found and key_bundles.is_keystore(found.file.content):
+    if found and item["key"] and key_bundles.is_keystore(found.file.content):
         read_facts(item["key"], item["passphrase"])  # names a missing password
     return found and replace(found, parts=tuple(found.certificates))
 
@@ -167,11 +170,13 @@ def _check_kind(found: CertificateFile | None, path: str, kind: str) -> Certific
     return found
 
 
-def _write(wanted: Sequence[dict], items: Mapping[str, dict], state_dir: str) -> list[dict]:
+def _write(
+    wanted: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
+) -> list[protocol.WriteRow]:
     files = []
     seen = []
     notes = []
-    rows = []
+    rows: list[protocol.WriteRow] = []
     for new in wanted:
         item = items[new["path"]]
         existing = safe_files.read_existing(new["path"])
@@ -190,7 +195,7 @@ def _write(wanted: Sequence[dict], items: Mapping[str, dict], state_dir: str) ->
 
 
 def _make_file(
-    item: dict, existing: safe_files.ExistingFile | None, certificates: Sequence[CertificateFacts]
+    item: protocol.KeyItem, existing: safe_files.ExistingFile | None, certificates: Sequence[CertificateFacts]
 ) -> safe_files.NewFile:
     path = item["certificate"]
     ders = [certificate.der for certificate in certificates]

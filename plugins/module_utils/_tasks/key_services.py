@@ -11,8 +11,6 @@
    ``notified``, so a run that is killed or whose reload fails leaves the work to the next one.
 4. A key that is seen for the first time is pending only if this collection installed its certificate, or the task says
    that it has changed. Adopting a host restarts nothing.
-
-The relay ``{"current": true}`` tells provisioned_keys that there was nothing to write or report.
 """
 
 from __future__ import annotations
@@ -20,6 +18,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import Final, TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
@@ -42,6 +41,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     read_facts,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import note_name
 
 try:
@@ -49,24 +50,33 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-COPIES = ("leaf", "chain", "fullchain")
+COPIES: Final = ("leaf", "chain", "fullchain")
 _FORMAT = "keyops-served/1"
 _FIELDS = {"key": str, "key_id": str, "version": str}
 _MODE = 0o644
+
+
+class _Note(TypedDict):
+    """What the services have loaded of one key, as it is stored in the state directory."""
+
+    format: str
+    key: str
+    key_id: str
+    version: str
 
 
 @dataclass(frozen=True)
 class _Key:
     """One item of ``keys``. ``version`` is empty unless it is ready; ``copies`` are new and old files."""
 
-    item: dict = field(repr=False)
+    item: protocol.KeyItem = field(repr=False)
     key_id: str = ""
     version: str = ""
     certificate: CertificateFile | None = None
     copies: tuple[tuple[safe_files.NewFile, CertificateFile | None], ...] = ()
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, protocol.Row]:
     """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
@@ -80,7 +90,7 @@ def run(task: HostTask) -> FlowResult:
     compared = [_compare(key, task, state_dir) for key in keys]
     rows = [row for row, dummy in compared]
     is_current = not (copies or warnings) and all(is_noted and not row["pending"] for row, is_noted in compared)
-    diff = [
+    diff: list[Diff] = [
         {
             "before_header": new.path,
             "after_header": new.path,
@@ -89,23 +99,35 @@ def run(task: HostTask) -> FlowResult:
         }
         for new, old in copies
     ]
-    return FlowResult(bool(copies), rows, diff, {"current": is_current}, warnings=warnings)
+    return FlowResult(bool(copies), rows, diff, protocol.UpdateReply(current=is_current), warnings=warnings)
 
 
-def _check_paths(items: Sequence[dict]) -> None:
-    taken = {os.path.realpath(item[name]) for item in items for name in ("key", "certificate") if item[name]}
-    for item, option in ((item, option) for item in items for option in COPIES if item[option]):
+def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
+    taken = {os.path.realpath(path) for item in items for path in (item["key"], item["certificate"]) if path}
+    for item in items:
+        for option, path in _list_copy_paths(item).items():
+            if not item["certificate"]:
+                raise OptionError(
+                    f"{item['key']}: {option}: is copied from certificate, which is missing; give its path"
+                )
+            if not os.path.isabs(path) or os.path.realpath(path) in taken:
+                raise OptionError(
+                    f"{item['key']}: {option}: {path} must be an absolute path that is not used for another file"
+                )
+            taken.add(os.path.realpath(path))
+
+
+def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
+    """Return the path of each copy that the item requests, by option."""
+    paths: dict[str, str] = {}
+    for option in COPIES:
         path = item[option]
-        if not item["certificate"]:
-            raise OptionError(f"{item['key']}: {option}: is copied from certificate, which is missing; give its path")
-        if not os.path.isabs(path) or os.path.realpath(path) in taken:
-            raise OptionError(
-                f"{item['key']}: {option}: {path} must be an absolute path that is not used for another file"
-            )
-        taken.add(os.path.realpath(path))
+        if path:
+            paths[option] = path
+    return paths
 
 
-def _look(item: dict, warnings: list[str]) -> _Key:
+def _look(item: protocol.KeyItem, warnings: list[str]) -> _Key:
     found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
     certificates = found.certificates if found else []
     if reference.is_token(item["key"]):
@@ -124,9 +146,10 @@ def _look(item: dict, warnings: list[str]) -> _Key:
 
 
 def _plan_copies(
-    item: dict, ders: list[bytes], warnings: list[str]
+    item: protocol.KeyItem, ders: list[bytes], warnings: list[str]
 ) -> tuple[tuple[safe_files.NewFile, CertificateFile | None], ...]:
-    old = {option: _read_copy(item[option]) for option in COPIES if item[option]}
+    paths = _list_copy_paths(item)
+    old = {option: _read_copy(path) for option, path in paths.items()}
     have = {option: [each.der for each in file.certificates] if file else [] for option, file in old.items()}
     # A CA may deliver the chain once, and then only leaves.
     chains = [ders[1:], have.get("chain", []), have.get("fullchain", [])[1:]]
@@ -137,10 +160,10 @@ def _plan_copies(
     copies = []
     for option, file in old.items():
         if wanted[option] and wanted[option] != have[option]:
-            safe_files.check_target(item[option])
+            safe_files.check_target(paths[option])
             content = b"".join(pem.write("CERTIFICATE", der) for der in wanted[option])
             protection = choose_next_protection(file.file if file else None, None, None, None, _MODE, _MODE)
-            copies.append((safe_files.NewFile(item[option], content, **protection, inherits=True), file))
+            copies.append((safe_files.NewFile(paths[option], content, **protection, inherits=True), file))
     return tuple(copies)
 
 
@@ -161,7 +184,7 @@ def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
     return x509.load_der_x509_certificate(issuer).subject == x509.load_der_x509_certificate(leaf).issuer
 
 
-def _compare(key: _Key, task: HostTask, state_dir: str) -> tuple[dict, bool]:
+def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tuple[protocol.Row, bool]:
     """The row of a key, and whether its note was current; notes what the services know."""
     name = key.item["key"]
     path = os.path.join(state_dir, "served", note_name(name))
@@ -171,16 +194,20 @@ def _compare(key: _Key, task: HostTask, state_dir: str) -> tuple[dict, bool]:
     differs = known["version"] != key.version if known else installed is not None
     is_notified = key.version in task.params["notified"]
     is_pending = bool(key.version) and (differs or is_named or bool(key.copies and known)) and not is_notified
-    note = {"format": _FORMAT, "key": name, "key_id": key.key_id, "version": key.version}
+    note: _Note = {"format": _FORMAT, "key": name, "key_id": key.key_id, "version": key.version}
     if is_pending or (known and not key.version):
         is_new = not (is_named or (installed and installed.replaced))
         # An empty version keeps the key pending, whatever made it so.
-        note.update(key_id=known["key_id"] if known else "" if is_new else key.key_id, version="")
+        note["version"] = ""
+        note["key_id"] = known["key_id"] if known else "" if is_new else key.key_id
     if note != known and not task.check_mode:
         safe_files.make_private_folder(os.path.dirname(path))
         safe_files.replace(safe_files.NewFile(path, canonical.dumps(note)))
-    row = {
-        **{option: key.item[option] for option in ("key", "certificate", "reload", "restart")},
+    row: protocol.Row = {
+        "key": key.item["key"],
+        "certificate": key.item["certificate"],
+        "reload": key.item["reload"],
+        "restart": key.item["restart"],
         "key_id": key.key_id or None,
         "old_key_id": note["key_id"] or None,
         "version": key.version or None,
@@ -190,9 +217,9 @@ def _compare(key: _Key, task: HostTask, state_dir: str) -> tuple[dict, bool]:
     return row, note == known
 
 
-def _read_note(path: str) -> dict | None:
+def _read_note(path: str) -> _Note | None:
     existing = safe_files.read_existing(path)
     try:
-        return canonical.load_object(existing.content, _FORMAT, _FIELDS) if existing else None
+        return cast(_Note, canonical.load_object(existing.content, _FORMAT, _FIELDS)) if existing else None
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it, reload the services, and run again") from error

@@ -14,6 +14,7 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -23,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     read_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import requester_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     read_certificate,
     read_moment,
@@ -31,7 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_ce
 try:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ed448, ed25519
 except ImportError as error:
     note_missing_library(error)
 
@@ -39,7 +40,7 @@ except ImportError as error:
 _DAYS, _RENEWED = 365, 60
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
     path = params["certificate"]
@@ -93,11 +94,11 @@ def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
     usage = x509.KeyUsage(digital_signature=True, crl_sign=False, encipher_only=False, decipher_only=False, **signs)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     builder = builder.add_extension(usage, critical=True)
-    edwards = isinstance(key, (ed25519.Ed25519PrivateKey, ed448.Ed448PrivateKey))
+    edwards = _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA
     signed = builder.sign(key, None if edwards else hashes.SHA256())
     pem: bytes = signed.public_bytes(serialization.Encoding.PEM)
     return pem
 
 
-def _make_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult:
+def _make_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult[None, protocol.Row]:
     return FlowResult(changed, [{"path": path, "changed": changed}], warnings=warnings or [])

@@ -32,6 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 
 try:
     from cryptography import x509
@@ -40,8 +42,8 @@ except ImportError as error:
     note_missing_library(error)
 
 
-def run(task: HostTask) -> FlowResult:
-    """See the module's docstring. The relay is the class of the error if a row has failed."""
+def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
+    """See the module's docstring."""
     certificates = read_certificates(task.params["certificates"])
     authority = Authority(safe_files.read_file(task.params["certificate"], follow_links=True))
     own = [certificate for certificate in certificates if authority.has_signed(certificate)]  # 1
@@ -51,7 +53,7 @@ def run(task: HostTask) -> FlowResult:
         rows[certificate] = make_row(
             certificate, "failed", "a CA cannot revoke itself; remove it from the trust stores"
         )
-    extra: dict = {}
+    extra: Mapping[str, object] = {}
     changed = False
     cause = IssuerRefused.__name__
     if leaves or not certificates:
@@ -78,7 +80,9 @@ def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
     return certificates
 
 
-def make_row(certificate: x509.Certificate, state: str, problem: str | None = None, changed: bool = False) -> dict:
+def make_row(
+    certificate: x509.Certificate, state: str, problem: str | None = None, changed: bool = False
+) -> RevocationRow:
     """One item of ``results``."""
     digest = canonical.hash_bytes(certificate.public_bytes(Encoding.DER))
     return {"digest": digest, "state": state, "changed": changed, "problem": problem}
@@ -89,8 +93,8 @@ def _read_key_id(certificate: x509.Certificate) -> str:
 
 
 def _revoke(
-    task: HostTask, authority: Authority, leaves: Sequence[x509.Certificate]
-) -> tuple[bool, list[Revocation], dict]:
+    task: HostTask[protocol.Options], authority: Authority, leaves: Sequence[x509.Certificate]
+) -> tuple[bool, list[Revocation], protocol.CrlResult]:
     """Whether the CRL has changed, the revocations that are new in it, and further return values."""
     params = task.params
     if not authority.may_sign_crls:

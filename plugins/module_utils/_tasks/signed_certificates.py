@@ -29,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 
 try:
     from cryptography import x509
@@ -37,7 +39,7 @@ except ImportError as error:
     note_missing_library(error)
 
 
-def run(task: HostTask) -> FlowResult:
+def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
     """See the module's docstring."""
     params = task.params
     if not 1 <= params["days"] <= 36500:
@@ -65,14 +67,13 @@ def run(task: HostTask) -> FlowResult:
                 records.add_issued(signed.values())
             if refreshes:
                 crl.write(revocations, key)
-    rows = [
-        {**_make_row(signed.get(number), authority), **({"error": errors[number]} if number in errors else {})}
-        for number in range(len(params["requests"]))
-    ]
+    rows = [_make_row(signed.get(number), authority) for number in range(len(params["requests"]))]
+    for number, message in errors.items():
+        rows[number]["error"] = message
     return FlowResult(bool(builders) or refreshes, rows, warnings=warnings)
 
 
-def _check_records(records: Records, params: dict) -> list[str]:
+def _check_records(records: Records, params: protocol.Options) -> list[str]:
     """A warning if nothing can be recorded; an error if the task relies on the records."""
     try:
         records.check_writable()
@@ -86,7 +87,7 @@ def _check_records(records: Records, params: dict) -> list[str]:
 
 
 def _make_builders(
-    authority: Authority, params: dict, revocations: list[Revocation]
+    authority: Authority, params: protocol.Options, revocations: list[Revocation]
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """By the number of its CSR, each certificate to sign, and each refusal."""
     compromised = {one.key_id: one for one in revocations if one.reason == KEY_COMPROMISE}
@@ -109,7 +110,7 @@ def _make_builders(
     return builders, errors
 
 
-def _make_row(certificate: x509.Certificate | None, authority: Authority) -> dict:
+def _make_row(certificate: x509.Certificate | None, authority: Authority) -> IssuedRow:
     """The certificate with the chain above it; verifiers have the root already."""
     above = [issuer for issuer in authority.chain if issuer.issuer != issuer.subject]
     issued = "".join(map(_write_pem, [certificate, *above])) if certificate else None

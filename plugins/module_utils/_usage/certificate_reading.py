@@ -18,6 +18,7 @@ Invariants:
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity, pem
@@ -32,6 +33,14 @@ _APPLICATION_POLICIES = "1.3.6.1.4.1.311.21.10"
 #: Bytes of a key usage; the standard has nine bits.
 _LONGEST_USAGE = 9
 _BOOLEAN = 0x01
+
+
+class _Usages(TypedDict):
+    """The attributes of ``CertificateFacts`` that come from extensions."""
+
+    key_usage: tuple[str, ...] | None
+    extended_key_usage: tuple[str, ...] | None
+    is_authority: bool
 
 
 def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
@@ -97,7 +106,7 @@ def _read_facts(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
         return facts
 
 
-def _read_usages(extensions: dict[str, bytes]) -> dict:
+def _read_usages(extensions: dict[str, bytes]) -> _Usages:
     key_usage = extended = None
     if _KEY_USAGE in extensions:
         key_usage = _set_bits(der.read(extensions[_KEY_USAGE]).expect(der.BIT_STRING).body)

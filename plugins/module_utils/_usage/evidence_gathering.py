@@ -172,7 +172,9 @@ def _sort_by_key(facts: Iterable[CertificateFacts]) -> dict[str, dict[bytes, Cer
     return by_secret
 
 
-def _make_evidence(subject: Subject, receipt: Receipt | None, by_secret: dict) -> Evidence:
+def _make_evidence(
+    subject: Subject, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
+) -> Evidence:
     secret_id = identity.secret_id(subject.facts.public_key)
     named = {certificate.der for certificate in subject.named}
     return Evidence(

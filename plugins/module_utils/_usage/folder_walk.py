@@ -181,7 +181,9 @@ class Walk:
 
     # --- one folder ---------------------------------------------------------------------------------------------------
 
-    def _walk_folder(self, path: str, identity: _Identity, waiting: list | None) -> Iterator[Step]:
+    def _walk_folder(
+        self, path: str, identity: _Identity, waiting: list[tuple[str, _Identity]] | None
+    ) -> Iterator[Step]:
         """What is in a folder; the folders in it are put to those that wait, where there is such a list."""
         is_known = identity in self._seen_folders
         if is_known and (waiting is None or self._seen_folders[identity]):
@@ -210,7 +212,7 @@ class Walk:
             os.close(descriptor)
 
     def _walk_entries(
-        self, path: str, folder: int, device: int, waiting: list | None, is_known: bool
+        self, path: str, folder: int, device: int, waiting: list[tuple[str, _Identity]] | None, is_known: bool
     ) -> Iterator[Step]:
         plain = True
         files = 0
@@ -250,7 +252,7 @@ class Walk:
         if files or links or elsewhere:
             yield FolderEnd(path, plain, links, elsewhere)
 
-    def _enter(self, folder: str, entry: os.DirEntry, device: int, waiting: list) -> bool:
+    def _enter(self, folder: str, entry: os.DirEntry[str], device: int, waiting: list[tuple[str, _Identity]]) -> bool:
         """Let a folder wait for its turn; True when it is on another file system, and so does not."""
         path = os.path.join(folder, entry.name)
         one_file_system = self._bounds.one_file_system
@@ -309,7 +311,7 @@ def _make_missed(folder: str, name: str, error: OSError) -> Missed:
     return Missed(folder, f"{show(os.path.join(folder, name))}: not looked at, {error.strerror}")
 
 
-def _leads_to_file(link: os.DirEntry) -> bool:
+def _leads_to_file(link: os.DirEntry[str]) -> bool:
     """Whether a link leads to a regular file, or to where this process may not look; not a folder, device or circle."""
     try:
         return link.is_file()

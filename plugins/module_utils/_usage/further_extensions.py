@@ -11,11 +11,15 @@ is refused here.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
+    ContentOptions,
+    ExtensionOption,
+    PartialContentOptions,
+)
 
 #: RFC 7633: the server promises a stapled OCSP answer (must-staple). By the names of the TLS extensions.
 TLS_FEATURE = "1.3.6.1.5.5.7.1.24"
@@ -43,7 +47,7 @@ class Extension:
     critical: bool = False
 
 
-def read(item: Mapping, usage: str) -> tuple[Extension, ...]:
+def read(item: ContentOptions | PartialContentOptions, usage: str) -> tuple[Extension, ...]:
     """What the options ``tls_feature`` and ``extensions`` ask for, sorted.
 
     Args:
@@ -78,7 +82,7 @@ def check_oid(oid: str) -> None:
         raise OptionError(f"extensions: {oid} cannot be requested here: {_REFUSED[oid]}")
 
 
-def _read_extension(option: Mapping) -> Extension:
+def _read_extension(option: ExtensionOption) -> Extension:
     check_oid(option["oid"])
     try:
         value = bytes.fromhex(re.sub(r"^\s*DER:|[\s:]", "", option["value"]))

@@ -30,7 +30,7 @@ try:
     from cryptography import x509
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
+    from cryptography.hazmat.primitives.asymmetric import ec, padding
 except ImportError as error:
     note_missing_library(error)
 
@@ -134,7 +134,7 @@ class Statement:
         key = self.signer.public_key
         if self.hash_name is None:
             key.verify(signature, message)
-        elif isinstance(key, rsa.RSAPublicKey):
+        elif _algorithms.find_signature_scheme(key, "Public") == _algorithms.RSA_SIGNATURE:
             key.verify(signature, message, padding.PKCS1v15(), request_profiles.hash_object(self.hash_name))
         else:
             key.verify(signature, message, ec.ECDSA(request_profiles.hash_object(self.hash_name)))
@@ -147,7 +147,7 @@ def signer_of(private_key: Any) -> Signer:
         if hash_name is None:
             return bytes(private_key.sign(message))
         digest = request_profiles.hash_object(hash_name)
-        if isinstance(private_key, rsa.RSAPrivateKey):
+        if _algorithms.find_signature_scheme(private_key, "Private") == _algorithms.RSA_SIGNATURE:
             return bytes(private_key.sign(message, padding.PKCS1v15(), digest))
         return bytes(private_key.sign(message, ec.ECDSA(digest)))
 
@@ -164,7 +164,8 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
         certificate = x509.load_der_x509_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])
     except (FormatError, ValueError) as error:
         raise OptionError(f"certificate: it is not a valid PEM certificate: {error}") from error
-    if not isinstance(signer.public_key, (rsa.RSAPublicKey, ec.EllipticCurvePublicKey, ed25519.Ed25519PublicKey)):
+    algorithm = _algorithms.find_by_key(signer.public_key, "Public")
+    if algorithm is None or not algorithm.signs_possession_statements:
         raise OptionError("key: this type of key cannot sign statements; use RSA, P-256, P-384, P-521 or Ed25519")
     public_key = _encode_public_key(signer.public_key)
     der_certificate = certificate.public_bytes(serialization.Encoding.DER)

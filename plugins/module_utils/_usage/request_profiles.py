@@ -24,6 +24,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
+    ContentFacts,
+    ContentOptions,
+    NameOptions,
+    PartialContentOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     alternative_names,
     challenge_passwords,
@@ -84,7 +90,7 @@ class Content:
         """Whether it has the extended key usage of a time stamping authority (RFC 3161 section 2.3)."""
         return self.purposes == (_TIME_STAMPING,) and (_EXTENDED_KEY_USAGE, True) in self.extensions
 
-    def facts(self) -> dict:
+    def facts(self) -> ContentFacts:
         """As results and differences show it."""
         return {
             "key_id": self.key_id,
@@ -97,7 +103,7 @@ class Content:
         }
 
 
-def names(item: dict) -> tuple[x509.Name, tuple[str, ...]]:
+def names(item: NameOptions) -> tuple[x509.Name, tuple[str, ...]]:
     """The subject and the other names that the options ask for, whatever the key is.
 
     Raises:
@@ -109,7 +115,7 @@ def names(item: dict) -> tuple[x509.Name, tuple[str, ...]]:
     )
 
 
-def read_wanted(item: dict, usage: str, key_id: str, algorithm: str) -> Content:
+def read_wanted(item: ContentOptions | PartialContentOptions, usage: str, key_id: str, algorithm: str) -> Content:
     """What the options ask for.
 
     Args:
@@ -150,7 +156,7 @@ def read_wanted(item: dict, usage: str, key_id: str, algorithm: str) -> Content:
     return replace(content, challenge_password=challenge_passwords.read_option(item.get("challenge_password")))
 
 
-def omit_derived_emails(content: Content, item: dict) -> Content:
+def omit_derived_emails(content: Content, item: NameOptions) -> Content:
     """What releases up to 0a87812 made of the same options: a token may hold such a CSR, and cannot sign another."""
     if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
         return content

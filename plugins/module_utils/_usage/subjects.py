@@ -20,6 +20,7 @@ import re
 import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
@@ -111,7 +112,7 @@ def _write_dictionary(attributes: Sequence[_Part]) -> str:
     return "{" + ", ".join(f"{name}: {value}" for name, value in shown.items()) + "}"
 
 
-def _make_part(attributes: list[x509.NameAttribute]) -> x509.RelativeDistinguishedName:
+def _make_part(attributes: list[x509.NameAttribute[Any]]) -> x509.RelativeDistinguishedName:
     try:
         return x509.RelativeDistinguishedName(attributes)
     except ValueError as error:
@@ -125,11 +126,11 @@ def _find_known_name(name: str) -> str:
     return next((known for known in _ATTRIBUTES if known.lower() == str(name).lower()), name)
 
 
-def _make_list(value: object) -> list:
+def _make_list(value: object) -> list[object]:
     return value if isinstance(value, list) else [value]
 
 
-def _make_attribute(name: str, value: object) -> x509.NameAttribute:
+def _make_attribute(name: str, value: object) -> x509.NameAttribute[Any]:
     oid = _ATTRIBUTES.get(_find_known_name(name), name)
     if not isinstance(oid, str) or not _OID.fullmatch(oid):
         raise OptionError(f"subject: {name!r} is unknown; use one of {', '.join(_ATTRIBUTES)}, or a dotted OID")
@@ -146,7 +147,7 @@ def _make_attribute(name: str, value: object) -> x509.NameAttribute:
         raise OptionError(f"subject: {name} cannot be {str(value)[:80]!r}; leave it out") from error
 
 
-def _make_long_common_name(value: str) -> x509.NameAttribute:
+def _make_long_common_name(value: str) -> x509.NameAttribute[Any]:
     """One of up to 64 characters that has more bytes in UTF-8, as Cyrillic ones have.
 
     X.520 counts characters. New versions of cryptography count bytes where they make a name, and only warn where they

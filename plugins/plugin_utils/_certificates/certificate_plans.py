@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -15,7 +16,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     Refusal,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.key_certificate import HANDED_OVER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
+    HANDED_OVER,
+    CertificateSummary,
+    KeyItem,
+    LookRow,
+    RefusalNote,
+    Row,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import Reply
@@ -26,7 +36,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.pre
     read_asked,
 )
 
-_FACTS = ("subject", "issuer", "serial", "not_before", "not_after", "key_usage", "extended_key_usage")
+_NO_CERTIFICATE = CertificateSummary(
+    subject=None, issuer=None, serial=None, not_before=None, not_after=None, key_usage=None, extended_key_usage=None
+)
 
 
 @dataclass(frozen=True)
@@ -47,15 +59,15 @@ class Plan:
         reply: what the item's issuer answered in this task, or None.
     """
 
-    item: dict
-    seen: dict = field(repr=False)
+    item: KeyItem
+    seen: LookRow = field(repr=False)
     asked: Asked | None
     before: Issued | None
     problem: str
     after: Issued | None = None
     refusal: Refusal | None = None
     refused: Issued | None = None
-    note: dict | None = None
+    note: RefusalNote | None = None
     warnings: tuple[str, ...] = ()
     replaced: str | None = None
     reply: Reply | None = field(default=None, repr=False)
@@ -66,12 +78,17 @@ class Plan:
         return bool(self.problem) and self.refusal is None
 
     @property
-    def order(self) -> dict:
-        """What its issuer gets."""
-        return {"request": self.asked.pem if self.asked else None, "replaces": self.item["replaces"]}
+    def issuer(self) -> dict[str, Any]:
+        """The item's issuer; empty if it has none."""
+        return self.item["issuer"] or {}
+
+    @property
+    def order(self) -> OrderItem:
+        """What its issuer gets. The CSR can be missing only in check mode, which calls no issuer."""
+        return {"request": self.asked.pem if self.asked else "", "replaces": self.item["replaces"]}
 
 
-def make(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Plan:
+def make(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -> Plan:
     """The plan before any issuer is called.
 
     Raises:
@@ -118,9 +135,10 @@ def validate(plan: Plan, policy: object) -> Plan:
     return replace(plan, after=after, warnings=(*plan.warnings, *warnings))
 
 
-def make_row(plan: Plan, check_mode: bool) -> dict:
+def make_row(plan: Plan, check_mode: bool) -> Row:
     """An item of the results."""
     shown = plan.after or plan.before
+    summary = _describe(shown) if shown else _NO_CERTIFICATE
     return {
         "key": plan.item["key"],
         "path": plan.item["path"],
@@ -131,15 +149,23 @@ def make_row(plan: Plan, check_mode: bool) -> dict:
         "key_id": plan.asked.content.key_id if plan.asked else None,
         "usage": plan.asked.usage if plan.asked else plan.item["usage"],
         "request": plan.asked.pem if plan.asked and plan.asked.content.challenge_password is None else None,
-        **(_describe(shown) if shown else dict.fromkeys(_FACTS)),
+        **summary,
     }
 
 
-def _describe(issue: Issued) -> dict:
-    return {name: issue.shown[name] for name in _FACTS}
+def _describe(issue: Issued) -> CertificateSummary:
+    return {
+        "subject": issue.shown["subject"],
+        "issuer": issue.shown["issuer"],
+        "serial": issue.shown["serial"],
+        "not_before": issue.shown["not_before"],
+        "not_after": issue.shown["not_after"],
+        "key_usage": issue.shown["key_usage"],
+        "extended_key_usage": issue.shown["extended_key_usage"],
+    }
 
 
-def make_difference(plan: Plan) -> dict:
+def make_difference(plan: Plan) -> Diff:
     """An item of the diff."""
     place = plan.item["certificate"]
     before, after = (_describe(issue) if issue else "" for issue in (plan.before, plan.after))

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content, alternatives_of
@@ -59,7 +60,7 @@ class Issued:
     """
 
     facts: CertificateFacts
-    shown: dict
+    shown: CertificateDescription
     loaded: tuple[x509.Certificate, ...] = field(repr=False)
     unused: str = ""
 
@@ -73,6 +74,13 @@ class Issued:
         """The subject and the alternative names."""
         return self.loaded[0].subject.rfc4514_string(), alternatives_of(self.loaded[0])
 
+    @property
+    def validity(self) -> tuple[datetime.datetime, datetime.datetime]:
+        """The start and end of the validity period. ``check_moment`` refuses a certificate that lacks either."""
+        begin = times.parse(self.shown["not_before"] or "")
+        end = times.parse(self.shown["not_after"] or "")
+        return begin, end
+
     def check_moment(self) -> None:
         """Raise CertificateRefused unless it is valid now."""
         begin = self.shown["not_before"]
@@ -82,7 +90,7 @@ class Issued:
 
     def ends_within(self, time: datetime.timedelta) -> bool:
         """Whether it ends so soon; not before its last third, or a short one would be replaced again and again."""
-        begin, end = (times.parse(self.shown[name]) for name in ("not_before", "not_after"))
+        begin, end = self.validity
         return end - times.now() < min(time, (end - begin) / 3)
 
 
@@ -188,7 +196,7 @@ def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> lis
         policy_loading,
     )
 
-    begin, end = (times.parse(issued.shown[name]) for name in ("not_before", "not_after"))
+    begin, end = issued.validity
     violations = policy_judge.judge_certificate(
         policy_loading.load_policy(policy),
         usage,
@@ -269,6 +277,6 @@ def _list_changed_limits(issued: Issued, terms: Terms, excess_is_named: bool) ->
     critical = {extension.oid.dotted_string: extension.critical for extension in issued.loaded[0].extensions}
     if asked.is_for_time_stamps and critical.get(x509.ExtendedKeyUsage.oid.dotted_string) is False:
         yield "its extended key usage is not critical, which timeStamping requires"
-    begin, end = (times.parse(issued.shown[name]) for name in ("not_before", "not_after"))
+    begin, end = issued.validity
     if terms.days and (end - begin + _CLOCKS).days < terms.days:
         yield f"it expires at {issued.shown['not_after']}, earlier than the requested {terms.days} days"

@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -38,7 +38,16 @@ _RENEW_DAYS = 30
 _ASKED = ("path", *REQUESTED_BY_SIGNER)
 
 
-def issuer_of(item: Mapping, default: object) -> dict[str, Any] | None:
+class IssuerGroup(TypedDict):
+    """One issuer and the keys that it certifies. The modules validate the values later."""
+
+    kind: str
+    settings: object
+    #: The option ``keys`` of key_certificate, without defaults.
+    certificates: list[dict[str, Any]]
+
+
+def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
     """The issuer of an item; None for a key that nobody here certifies.
 
     Raises:
@@ -80,7 +89,7 @@ def check(issuer: object, key: str) -> dict[str, Any]:
     return dict(issuer)
 
 
-def certificate_of(item: Mapping) -> str:
+def certificate_of(item: Mapping[str, Any]) -> str:
     """Where the certificate of an item with a request is: ``mail.pem`` beside ``mail.csr`` unless the item says it.
 
     Raises:
@@ -92,7 +101,7 @@ def certificate_of(item: Mapping) -> str:
     return path
 
 
-def identify(issuer: Mapping) -> str:
+def identify(issuer: Mapping[str, Any]) -> str:
     """What makes it this issuer and no other; empty if that cannot be told.
 
     A change rotates keys. So credentials, periods and directories on the controller, which differ between checkouts of
@@ -116,7 +125,7 @@ def identify(issuer: Mapping) -> str:
         return ""
 
 
-def needs_tasks(issuer: Mapping) -> bool:
+def needs_tasks(issuer: Mapping[str, Any]) -> bool:
     """Whether only tasks can reach it: the user's own, or one that is delegated to a CA's host or token."""
     ((kind, settings),) = issuer.items()
     if kind == "authority":
@@ -124,7 +133,7 @@ def needs_tasks(issuer: Mapping) -> bool:
     return kind == "tasks" or "dns_tasks" in settings
 
 
-def list_remarks(issuer: Mapping, hosts: Collection[str]) -> list[str]:
+def list_remarks(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
     """Warnings about a CA whose host or certificate may be mistyped."""
     settings = issuer.get("authority", {})
     if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
@@ -134,7 +143,7 @@ def list_remarks(issuer: Mapping, hosts: Collection[str]) -> list[str]:
     return []
 
 
-def name_batch(issuer: Mapping, scope: str) -> str:
+def name_batch(issuer: Mapping[str, Any], scope: str) -> str:
     """The same for all CSRs of this scope that one call of a CA can sign; empty for other kinds of issuers."""
     if "authority" not in issuer:
         return ""
@@ -143,23 +152,23 @@ def name_batch(issuer: Mapping, scope: str) -> str:
     return canonical.hash_bytes(json.dumps([scope, public], sort_keys=True).encode())
 
 
-def _pick_days(settings: object) -> dict:
+def _pick_days(settings: object) -> dict[str, object]:
     return {"days": settings["days"]} if isinstance(settings, Mapping) and settings.get("days") else {}
 
 
-def describe_for_rotation(issuer: Mapping) -> dict[str, Any]:
+def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
     """What key_rotation takes of an issuer. It goes to the host, so it has no credentials."""
     server = {name: value for name, value in issuer.get("acme", {}).items() if name in ("directory", "ca_cert")}
     return {"issuer_id": identify(issuer), **({"acme": server} if server else {})}
 
 
-def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool = False) -> list[dict[str, Any]]:
+def sort_by_issuer(keys: Iterable[Mapping[str, Any]], default: object, passphrases: bool = False) -> list[IssuerGroup]:
     """One item per issuer: ``kind``, ``settings``, and ``certificates``, which key_certificate takes as ``keys``.
 
     Raises:
         OptionError: see ``issuer_of`` and ``certificate_of``.
     """
-    groups: list[tuple[dict, list[dict]]] = []
+    groups: list[tuple[dict[str, Any], list[dict[str, Any]]]] = []
     for item in keys:
         issuer = issuer_of(item, default)
         if issuer is None:
@@ -186,7 +195,7 @@ def sort_by_issuer(keys: Iterable[Mapping], default: object, passphrases: bool =
     ]
 
 
-def list_certificates(keys: Iterable[Mapping], default: object) -> list[dict[str, Any]]:
+def list_certificates(keys: Iterable[Mapping[str, Any]], default: object) -> list[dict[str, Any]]:
     """The option ``keys`` of key_certificate, with passphrases and issuers, in the order of ``sort_by_issuer``."""
     groups = sort_by_issuer(keys, default, passphrases=True)
     return [

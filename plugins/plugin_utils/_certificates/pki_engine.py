@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
@@ -22,6 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
     note_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
 
@@ -33,7 +37,7 @@ except ImportError as error:
 _NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
-def sign(server: Server, params: Mapping, check_mode: bool = False) -> dict:
+def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResult:
     """The result of vault_certificates. If only some CSRs are signed, it is a failure that has their certificates.
 
     Raises:
@@ -42,7 +46,9 @@ def sign(server: Server, params: Mapping, check_mode: bool = False) -> dict:
         IssuerRefused: the role does not certify any of the CSRs.
         VaultError: the server answers something else.
     """
-    mount, role, days = (params[name] for name in ("mount", "role", "days"))
+    mount = params["mount"]
+    role = params["role"]
+    days = params["days"]
     if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount) or not re.fullmatch(_NAME, role):
         raise OptionError(
             "mount, role: they must consist of letters, digits, '_', '.' and '-'; mount may also contain '/'"
@@ -51,13 +57,13 @@ def sign(server: Server, params: Mapping, check_mode: bool = False) -> dict:
         raise OptionError("days: it must be 1 to 36500")
     asked = list(enumerate(params["requests"]))
     if check_mode:
-        return {"changed": bool(asked), "results": [{"issued": None, "issued_by": None} for dummy in asked]}
+        return {"changed": bool(asked), "results": [IssuedRow(issued=None, issued_by=None) for dummy in asked]}
     # The names are those of the CSR: the engine would add the common name to the others.
     options = {"format": "pem", "exclude_cn_from_sans": True, **({} if days is None else {"ttl": f"{days * 24}h"})}
     path = f"{mount}/sign/{role}"
     outages: list[KeyopsError] = []
 
-    def submit(numbered: tuple[int, str]) -> Mapping | KeyopsError:
+    def submit(numbered: tuple[int, str]) -> Mapping[str, Any] | KeyopsError:
         if outages:  # each remaining CSR would wait for the whole timeout
             return outages[0]
         try:
@@ -70,7 +76,7 @@ def sign(server: Server, params: Mapping, check_mode: bool = False) -> dict:
     return _make_result(server.each(submit, asked))
 
 
-def _make_result(outcomes: list[Mapping | KeyopsError]) -> dict:
+def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
     errors = [outcome for outcome in outcomes if isinstance(outcome, KeyopsError)]
     signed = [outcome for outcome in outcomes if isinstance(outcome, Mapping)]
     if errors and not signed:
@@ -79,7 +85,7 @@ def _make_result(outcomes: list[Mapping | KeyopsError]) -> dict:
     rows = [
         _make_row(outcome["data"])
         if isinstance(outcome, Mapping)
-        else {"issued": None, "issued_by": None, "error": str(outcome)}
+        else IssuedRow(issued=None, issued_by=None, error=str(outcome))
         for outcome in outcomes
     ]
     result = {"changed": bool(signed), "results": rows, "warnings": list(dict.fromkeys(warnings))}
@@ -89,7 +95,7 @@ def _make_result(outcomes: list[Mapping | KeyopsError]) -> dict:
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
 
 
-def _read_answer(answer: Answer, path: str, number: int) -> Mapping:
+def _read_answer(answer: Answer, path: str, number: int) -> Mapping[str, Any]:
     if answer.status == 403:
         raise VaultForbidden(
             f"vault: this credential may not have certificates signed at {path}; use another credential for the "
@@ -106,7 +112,7 @@ def _read_answer(answer: Answer, path: str, number: int) -> Mapping:
     return answer.body
 
 
-def _make_row(data: Mapping) -> dict:
+def _make_row(data: Mapping[str, Any]) -> IssuedRow:
     """The certificate with the chain above it; whoever verifies has the root already."""
     above = [str(pem) for pem in data.get("ca_chain") or [] if not _is_root(str(pem))]
     return {"issued": "\n".join([data["certificate"], *above]), "issued_by": data.get("issuing_ca") or None}

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -23,6 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
+    ContentOptions,
+    SignerRequestOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem, LookRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
@@ -50,12 +55,12 @@ class Asked:
         facts = {**self.content.facts(), **({"critical": True} if self.content.is_for_time_stamps else {})}
         return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
 
-    def identify_order(self, item: dict) -> str:
+    def identify_order(self, item: KeyItem) -> str:
         """The digest of what is requested from which issuer."""
         return canonical.hash_bytes(f"{self.digest} {item['issuer_id'] or ''}".encode())
 
 
-def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Asked | None:
+def read_asked(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -> Asked | None:
     """The host's CSR; None in check mode if there is none yet.
 
     Raises:
@@ -82,20 +87,27 @@ def read_asked(item: dict, seen: dict, check_mode: bool, presumes: bool) -> Aske
     if usage == CONFLICT:
         raise OptionError("usage: is required, because the CSR does not state a usage")
     if item["subject"] or item["subject_alt_name"]:
-        expected = request_profiles.read_wanted(item, usage, content.key_id, algorithm)
-        wanted = (expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)).facts()
-        differing = [name for name, value in content.facts().items() if value != wanted[name]]
+        expected = request_profiles.read_wanted(_add_no_password(item), usage, content.key_id, algorithm)
+        comparable = expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)
+        wanted: Mapping[str, object] = comparable.facts()
+        actual: Mapping[str, object] = content.facts()
+        differing = [name for name, value in actual.items() if value != wanted[name]]
         if differing and check_mode and presumes:
             return Asked(seen["request"], expected, usage)
         if differing:
             raise OptionError(
-                f"{differing[0]}: the CSR at {item['path']} has {content.facts()[differing[0]]!r}, but the task "
+                f"{differing[0]}: the CSR at {item['path']} has {actual[differing[0]]!r}, but the task "
                 f"specifies {wanted[differing[0]]!r}; create the CSR again with csr"
             )
     return Asked(seen["request"], content, usage)
 
 
-def judge_kept(asked: Asked | None, seen: dict, item: dict) -> tuple[Issued | None, str]:
+def _add_no_password(options: SignerRequestOptions) -> ContentOptions:
+    """Complete the options: key_certificate has no ``challenge_password``."""
+    return {**options, "challenge_password": None}
+
+
+def judge_kept(asked: Asked | None, seen: LookRow, item: KeyItem) -> tuple[Issued | None, str]:
     """The host's present certificate, and why it cannot stay."""
     if not seen["certificate"]:
         return None, "there is no certificate yet"
@@ -144,7 +156,7 @@ def _list_differences(present: Issued, asked: Asked) -> list[str]:
     ]
 
 
-def list_remarks(item: dict, seen: dict, asked: Asked, kept: Issued) -> Iterator[str]:
+def list_remarks(item: KeyItem, seen: LookRow, asked: Asked, kept: Issued) -> Iterator[str]:
     """How a certificate that stays differs from the inventory."""
     if seen["foreign_key"] and (differences := _list_differences(kept, asked)):
         yield (

@@ -12,8 +12,8 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import asdict, dataclass
-from typing import Any
+from dataclasses import dataclass
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -24,6 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 
 try:
     from cryptography import x509
@@ -54,7 +56,7 @@ def read_leaf(text: str) -> bytes:
         raise FormatError(f"certificates: each item must be a certificate in PEM: {error}") from error
 
 
-def revoke_each(certificates: Iterable[str], revoke: Callable[[Any], Outcome]) -> dict:
+def revoke_each(certificates: Iterable[str], revoke: Callable[[Any], Outcome]) -> TaskResult:
     """A module's result. One failure does not stop the other revocations, unless the server is unavailable."""
     rows = []
     outage = None
@@ -82,23 +84,28 @@ def _revoke_one(der: bytes, revoke: Callable[[Any], Outcome]) -> Outcome:
     return revoke(certificate)
 
 
-def merge(attempts: Iterable[Mapping]) -> list[dict]:
+def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
     """One row for each distinct certificate, from the ``certificates`` and the task's ``result`` of each issuer."""
-    merged: dict[str, dict] = {}
+    merged: dict[str, RevocationRow] = {}
     for attempt in attempts:
         result = attempt["result"]
         reported = {row["digest"]: row for row in result.get("results") or []}
         missing = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
         for text in attempt["certificates"]:
             row = _make_row(read_leaf(text), Outcome("unknown") if result.get("unsupported") else missing)
-            row = dict(reported.get(row["digest"], row))
+            row = cast(RevocationRow, dict(reported.get(row["digest"], row)))
             merged[row["digest"]] = max(merged.get(row["digest"], row), row, key=_rank)
     return list(merged.values())
 
 
-def _rank(row: Mapping) -> tuple[int, bool, bool]:
+def _rank(row: RevocationRow) -> tuple[int, bool, bool]:
     return _RANKS.index(row["state"]), bool(row["changed"]), bool(row["problem"])
 
 
-def _make_row(der: bytes, outcome: Outcome) -> dict:
-    return {"digest": hashlib.sha256(der).hexdigest(), **asdict(outcome)}
+def _make_row(der: bytes, outcome: Outcome) -> RevocationRow:
+    return {
+        "digest": hashlib.sha256(der).hexdigest(),
+        "state": outcome.state,
+        "changed": outcome.changed,
+        "problem": outcome.problem,
+    }

@@ -16,6 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, Refusal, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    KeyItem,
+    LookReply,
+    LookRow,
+    SuccessorCertificate,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import aside, next_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content
@@ -33,21 +39,27 @@ _SEEN = dict.fromkeys(("certificate", "request", "digest", "problem", "archived_
 
 @dataclass(frozen=True)
 class Verdict:
-    """About the file with this digest; ``problem`` is None if it may be used."""
+    """About the file with this digest; ``problem`` is None if it may be used.
+
+    Attributes:
+        needs_revocation: The certificate is refused, but it is for the successor and has not expired. No other is
+            ordered until the operator removes the file.
+    """
 
     digest: str
     problem: str | None
     warnings: tuple[str, ...] = ()
     der: bytes = b""
+    needs_revocation: bool = False
 
 
-def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict:
+def validate(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> Verdict:
     """The verdict on the certificate of one successor; raises FormatError if the host has not sent it."""
     with checked_form("its certificates"):
-        sent = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
+        sent: object = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
         if not isinstance(sent, dict) or item["key"] not in sent:
             raise FormatError("a successor's certificate is missing")
-        seen = sent[item["key"]]
+        seen: SuccessorCertificate = sent[item["key"]]
         canonical.check_fields(seen, _SEEN, "a certificate")
     if seen["problem"]:
         return Verdict(seen["digest"], seen["problem"])
@@ -57,22 +69,29 @@ def validate(policy: object, reply: HostReply, item: dict, row: dict) -> Verdict
         certificate = replace(issued.read(seen["certificate"]), unused=describe.make_printable(seen["unused"]))
     except Refusal as error:
         return Verdict(seen["digest"], f"{path}: {error}")
+    key_id = row["next_key_id"] or ""  # rotation_rows.py has checked that a successor has one
     try:
-        terms = _make_terms(certificate, seen, row["next_key_id"], usage if usage in USAGE_BITS else None)
+        terms = _make_terms(certificate, seen, key_id, usage if usage in USAGE_BITS else None)
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
-        return Verdict(seen["digest"], f"{path}: {error}{_explain_kept(certificate, row['next_key_id'])}")
+        needs_revocation = _needs_revocation(certificate, key_id)
+        remedy = _explain_kept(certificate) if needs_revocation else ""
+        return Verdict(seen["digest"], f"{path}: {error}{remedy}", needs_revocation=needs_revocation)
     return Verdict(seen["digest"], None, tuple(warnings), certificate.facts.der)
 
 
-def _explain_kept(certificate: issued.Issued, key_id: str) -> str:
-    """The role rotate orders no other certificate while a problem ends like this. A leftover may be overwritten."""
-    if certificate.facts.key_id != key_id or (certificate.shown["not_after"] or "") < times.write_time(times.now()):
-        return ""
+def _needs_revocation(certificate: issued.Issued, key_id: str) -> bool:
+    """Return whether a refused certificate is kept. One that has expired or is for another key may be overwritten."""
+    if certificate.facts.key_id != key_id:
+        return False
+    return (certificate.shown["not_after"] or "") >= times.write_time(times.now())
+
+
+def _explain_kept(certificate: issued.Issued) -> str:
     return f". Have the serial number {certificate.shown['serial']} revoked, and remove the file to order another"
 
 
-def _make_terms(certificate: issued.Issued, seen: dict, key_id: str, usage: str | None) -> issued.Terms:
+def _make_terms(certificate: issued.Issued, seen: SuccessorCertificate, key_id: str, usage: str | None) -> issued.Terms:
     """Without a CSR of this key, the key's usage says what is requested."""
     bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
     asked = _read_request(seen["request"])

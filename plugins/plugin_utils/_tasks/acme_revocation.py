@@ -14,6 +14,8 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_revocation as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
@@ -34,7 +36,7 @@ except ImportError as error:
 _REASONS = {"keyCompromise": 1, "cessationOfOperation": 5}
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of acme_revocation."""
     with open_account(task.params["acme"]) as account:
 

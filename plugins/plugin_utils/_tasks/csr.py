@@ -14,12 +14,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
 
 
-def run(task: ControllerTask, predicted: HostReply | None = None, confirmed: Mapping[str, str] | None = None) -> dict:
+def run(
+    task: ControllerTask[protocol.Options],
+    predicted: HostReply[None, protocol.Row] | None = None,
+    confirmed: Mapping[str, str] | None = None,
+) -> TaskResult:
     """The whole process; returns the task's result.
 
     Args:
@@ -33,43 +39,46 @@ def run(task: ControllerTask, predicted: HostReply | None = None, confirmed: Map
 
         items = task.params["keys"]
         policy_enforcement.check_requests(task.policy, items, items)  # 1
-        predicted = predicted or task.call(None, None, predicting=True)
+        predicted = predicted or task.call(protocol.WRITE, None, predicting=True)
         warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
     if predicted and ((task.check_mode and task.vault is None) or _is_settled(predicted)):
         return add_warnings(predicted.raw, warnings)
     return add_warnings(_write_requests(task, confirmed).raw, warnings)
 
 
-def _is_settled(predicted: HostReply) -> bool:
+def _is_settled(predicted: HostReply[None, protocol.Row]) -> bool:
     """Whether a real run would answer the same. A prediction only warns of what a real run refuses."""
-    return not (predicted.changed or predicted.raw.get("warnings"))
+    return not (predicted.changed or predicted.warnings)
 
 
-def _write_requests(task: ControllerTask, confirmed: Mapping[str, str] | None) -> HostReply:  # 2
+def _write_requests(
+    task: ControllerTask[protocol.Options], confirmed: Mapping[str, str] | None
+) -> HostReply[None, protocol.Row] | HostReply[protocol.AskReply | None, protocol.Row]:  # 2
     """Have the requests written when the vault has all these archives; in check mode, only warn of those it lacks.
 
     Raises:
         NotArchivedRefused: one is missing. That is an event in the vault's log.
     """
     if task.vault is None:
-        return task.call(None, None)
-    reply = task.call("ask", {"confirmed": confirmed} if confirmed else None)
-    unconfirmed = (reply.relay or {}).get("unconfirmed", [])
+        return task.call(protocol.WRITE, None)
+    request = protocol.AskRequest(confirmed=confirmed) if confirmed else None
+    asked = task.call(protocol.ASK, request)
+    unconfirmed = asked.relay.get("unconfirmed", []) if asked.relay else []
     if not unconfirmed:
-        return reply
+        return asked
     archives = confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed])
     missing = [item for item in unconfirmed if not archives.include(item["key_id"], item["sealed_key"])]
     messages = [_make_message(item) for item in missing]
     if missing and not task.check_mode:
         with task.log.refusals_recorded("provision", [item["key_id"] for item in missing]):
             raise NotArchivedRefused("; ".join(messages))
-    reply = task.call(None, None)
+    reply = task.call(protocol.WRITE, None)
     if missing:
-        reply.raw["warnings"] = [*(reply.raw.get("warnings") or []), *messages]
+        reply.raw["warnings"] = [*reply.warnings, *messages]
     return reply
 
 
-def _make_message(item: dict) -> str:
+def _make_message(item: protocol.UnconfirmedKey) -> str:
     return (
         f"{item['key']}: this host has a receipt for {item['key_id'][:16]}..., but the vault has no recoverable "
         "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "

@@ -24,7 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyExists, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.key_certificate import HANDED_OVER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -42,7 +43,7 @@ _SEEN.update(asked=str, issuer_id=str, key_id=str, foreign_key=bool, refused=dic
 _NOTE = {"path": str, **refused_replies.FIELDS}
 
 
-def run(task: ControllerTask, seen: HostReply | None = None) -> dict:
+def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.LookRow] | None = None) -> TaskResult:
     """The whole process; returns the task's result.
 
     Args:
@@ -53,12 +54,12 @@ def run(task: ControllerTask, seen: HostReply | None = None) -> dict:
         HostFailed: an issuer has failed, or what it issued is refused; all other certificates are installed.
     """
     host_states.require_in_service(task.vault, task.host)
-    rows = _check_seen(seen or task.call("look", None), len(task.params["keys"]))  # 1
+    rows = _check_seen(seen or task.call(protocol.LOOK, None), len(task.params["keys"]))  # 1
     plans = [_plan(task, item, row) for item, row in zip(task.params["keys"], rows)]  # 2
     bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
     around = issuing.Surroundings(task.vault, task.playbook_dir, task.call)
     # An issuer that is called here reports its own mistakes.
-    uncalled = (plan.item["issuer"] for plan in plans if _needs_issuer(plan))
+    uncalled = (plan.issuer for plan in plans if _needs_issuer(plan))
     uncalled = (issuer for issuer in uncalled if task.check_mode or issuers.needs_tasks(issuer))
     around.warnings.extend({text for issuer in uncalled for text in issuers.list_remarks(issuer, task.hosts)})
     if not task.check_mode:
@@ -78,7 +79,7 @@ def run(task: ControllerTask, seen: HostReply | None = None) -> dict:
     return result
 
 
-def _check_seen(reply: HostReply, count: int) -> list[dict]:
+def _check_seen(reply: HostReply[None, protocol.LookRow], count: int) -> list[protocol.LookRow]:
     with checked_form("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, _SEEN, "a row")
@@ -88,7 +89,7 @@ def _check_seen(reply: HostReply, count: int) -> list[dict]:
     return list(reply.results)
 
 
-def _plan(task: ControllerTask, item: dict, seen: dict) -> Plan:
+def _plan(task: ControllerTask[protocol.Options], item: protocol.KeyItem, seen: protocol.LookRow) -> Plan:
     try:
         plan = certificate_plans.make(item, seen, task.check_mode, task.params["presume_requests"])
         if plan.asked and plan.before and plan.before.facts.key_id != plan.asked.content.key_id and not seen["asked"]:
@@ -98,7 +99,7 @@ def _plan(task: ControllerTask, item: dict, seen: dict) -> Plan:
     return plan
 
 
-def _check_displaced(task: ControllerTask, item: dict, other: Issued) -> list[str]:
+def _check_displaced(task: ControllerTask[protocol.Options], item: protocol.KeyItem, other: Issued) -> list[str]:
     """Somebody else's valid certificate of another key is replaced only if that key was this item's.
 
     Otherwise the path of the key or of the certificate is probably mistyped. Without a vault, nobody can tell.
@@ -112,25 +113,25 @@ def _check_displaced(task: ControllerTask, item: dict, other: Issued) -> list[st
 
 
 def _needs_issuer(plan: Plan) -> bool:
-    return plan.is_missing and bool(plan.item["issuer"]) and not plan.item["issued"]
+    return plan.is_missing and bool(plan.issuer) and not plan.item["issued"]
 
 
 def _call_issuers(plans: Sequence[Plan], around: issuing.Surroundings) -> list[Plan]:
     """The plans with the replies; each issuer gets all its CSRs at once."""
-    left = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_tasks(plan.item["issuer"])]
+    left = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_tasks(plan.issuer)]
     replies: dict[str, issuing.Reply] = {}
     while left:
-        issuer = left[0].item["issuer"]
-        own = [plan for plan in left if plan.item["issuer"] == issuer]
+        issuer = left[0].issuer
+        own = [plan for plan in left if plan.issuer == issuer]
         answered = issuing.submit(issuer, [plan.order for plan in own], around)
         replies.update(zip((plan.item["certificate"] for plan in own), answered))
         left = [plan for plan in left if plan.item["certificate"] not in replies]
     return [replace(plan, reply=replies.get(plan.item["certificate"])) for plan in plans]
 
 
-def _write(task: ControllerTask, plans: Sequence[Plan]) -> list[Plan]:
+def _write(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> list[Plan]:
     """The plans, with where the host keeps what was replaced or refused."""
-    wanted = [
+    wanted: list[protocol.NewCertificate] = [
         {
             "path": plan.item["certificate"],
             "content": plan.after.pem,
@@ -142,8 +143,8 @@ def _write(task: ControllerTask, plans: Sequence[Plan]) -> list[Plan]:
     ]
     # What was handed over in a file is used up, or refused for good.
     judged = [plan for plan in plans if plan.seen["issued"] and (plan.after or plan.refusal)]
-    handed = [plan.item["certificate"] + HANDED_OVER for plan in judged]
-    refused = [
+    handed = [plan.item["certificate"] + protocol.HANDED_OVER for plan in judged]
+    refused: list[protocol.RefusedCertificate] = [
         {
             "path": plan.item["certificate"],
             "content": plan.refused.pem,
@@ -156,7 +157,7 @@ def _write(task: ControllerTask, plans: Sequence[Plan]) -> list[Plan]:
     ]
     if not (wanted or handed or refused):
         return list(plans)
-    reply = task.call("write", {"write": wanted, "remove": handed, "refused": refused})
+    reply = task.call(protocol.WRITE, protocol.WriteRequest(write=wanted, remove=handed, refused=refused))
     with checked_form("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
@@ -171,10 +172,12 @@ def _write(task: ControllerTask, plans: Sequence[Plan]) -> list[Plan]:
     ]
 
 
-def _explain_note(note: dict | None) -> str:
+def _explain_note(note: protocol.RefusalNote | None) -> str:
     if note is None:
         return ""
-    serial, reply, path = (describe.make_printable(note[name]) for name in ("serial", "reply", "path"))
+    serial = describe.make_printable(note["serial"])
+    reply = describe.make_printable(note["reply"])
+    path = describe.make_printable(note["path"])
     return f" (serial number {serial}, kept in {reply}; no other is ordered until you remove {path})"
 
 
@@ -189,7 +192,9 @@ def _describe_unissued(plans: Sequence[Plan]) -> list[tuple[str, str]]:
     return [(f"No certificate for {', '.join(names)}: {error}", name) for (error, name), names in keys.items()]
 
 
-def _describe_refused(task: ControllerTask, plans: Sequence[Plan], is_new: bool) -> list[tuple[str, str]]:
+def _describe_refused(
+    task: ControllerTask[protocol.Options], plans: Sequence[Plan], is_new: bool
+) -> list[tuple[str, str]]:
     """Message and error class of the refused certificates, if any; new refusals are also an event."""
     refused = [plan for plan in plans if plan.refusal]
     if not refused:
@@ -206,11 +211,11 @@ def _describe_refused(task: ControllerTask, plans: Sequence[Plan], is_new: bool)
     return [(message, type(refused[0].refusal).__name__)]
 
 
-def _make_result(task: ControllerTask, plans: Sequence[Plan], warnings: Sequence[str]) -> dict:
+def _make_result(task: ControllerTask[protocol.Options], plans: Sequence[Plan], warnings: Sequence[str]) -> TaskResult:
     rows = [certificate_plans.make_row(plan, task.check_mode) for plan in plans]
     scope = "" if task.lockstep else task.host
-    waiting = [
-        {**row, "batch": issuers.name_batch(plan.item["issuer"], scope)}
+    waiting: list[protocol.WaitingRow] = [
+        {**row, "batch": issuers.name_batch(plan.issuer, scope)}
         for plan, row in zip(plans, rows)
         if _needs_issuer(plan) and plan.reply is None and not task.check_mode
     ]

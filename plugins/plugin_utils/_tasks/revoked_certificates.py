@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
     make_row,
     read_certificates,
@@ -14,15 +16,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The task's result; raises HostFailed, with ``results``, if a row has failed."""
     certificates = read_certificates(task.params["certificates"])
     try:
-        reply = task.call(None, None)
+        reply = task.call(protocol.REVOKE, None)
     except HostFailed as error:
         rows = [make_row(certificate, "failed", str(error)) for certificate in certificates]
         raise HostFailed({**error.result, "results": rows}) from error
-    if problems := dict.fromkeys(row["problem"] for row in reply.results if row["state"] == "failed"):
+    if problems := dict.fromkeys(row["problem"] or "" for row in reply.results if row["state"] == "failed"):
         message = f"not all certificates are revoked: {'; '.join(problems)}"
         raise HostFailed({**reply.raw, "failed": True, "msg": message, "error_class": reply.relay})
     return dict(reply.raw)

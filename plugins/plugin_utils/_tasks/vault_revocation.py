@@ -23,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_revocation as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
@@ -37,7 +39,7 @@ except ImportError as error:
 _NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
-def run(task: ControllerTask) -> dict:
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of vault_revocation.
 
     Raises:
@@ -60,7 +62,7 @@ def run(task: ControllerTask) -> dict:
     return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
-def _is_own(certificate: Any, stored: Mapping, issuer_keys: Callable[[], list]) -> bool:
+def _is_own(certificate: Any, stored: Mapping[str, Any], issuer_keys: Callable[[], list[Any]]) -> bool:
     if stored:
         return revocation_outcomes.read_leaf(str(stored.get("certificate"))) == certificate.public_bytes(Encoding.DER)
     return any(is_signed_by(certificate, key) for key in issuer_keys())
@@ -70,7 +72,7 @@ def _format_serial(number: int) -> str:
     return abs(number).to_bytes(max(1, (number.bit_length() + 7) // 8), "big").hex("-")
 
 
-def _read_issuer_keys(server: Server, mount: str) -> list:
+def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
     names = _read(server, "list", f"{mount}/issuers").get("keys") or []
     issuers = [_read(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json") for name in names]
     try:
@@ -79,7 +81,7 @@ def _read_issuer_keys(server: Server, mount: str) -> list:
         raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
 
 
-def _read(server: Server, method: str, path: str) -> Mapping:
+def _read(server: Server, method: str, path: str) -> Mapping[str, Any]:
     """Empty if the engine has nothing there. These paths need no policy."""
     answer = server.request(method, path)
     data = answer.body.get("data")

@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
     LIBRARY_MISSING,
     AcmeAnswer,
@@ -51,7 +52,7 @@ def encode(data: bytes) -> str:
 
 
 @contextlib.contextmanager
-def open_account(settings: Mapping) -> Iterator[Account]:
+def open_account(settings: AcmeSettings) -> Iterator[Account]:
     """The account of the option ``acme``. The server is not contacted yet.
 
     Raises:
@@ -90,7 +91,7 @@ def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
 class Account:
     """Signs HTTP requests to one server."""
 
-    def __init__(self, server: AcmeConnection, settings: Mapping) -> None:
+    def __init__(self, server: AcmeConnection, settings: AcmeSettings) -> None:
         self.server = server
         self._settings = settings
         self._key, self._algorithm = _read_key(settings["account_key"], settings["account_key_passphrase"])
@@ -122,8 +123,8 @@ class Account:
             raise OptionError(f"acme.terms_agreed: read the CA's terms of service at {terms}, and set it to true")
         if meta.get("externalAccountRequired") and not settings["eab_key_id"]:
             raise OptionError("acme.eab_key_id, acme.eab_hmac_key: this CA requires them; get them from its operator")
-        payload = {"termsOfServiceAgreed": settings["terms_agreed"], "contact": settings["contact"]}
-        if settings["eab_key_id"]:
+        payload: dict[str, object] = {"termsOfServiceAgreed": settings["terms_agreed"], "contact": settings["contact"]}
+        if settings["eab_key_id"] and settings["eab_hmac_key"]:
             payload["externalAccountBinding"] = messages.ExternalAccountBinding.from_data(
                 self._key.public_key(), settings["eab_key_id"], settings["eab_hmac_key"].rstrip("="), directory
             )
@@ -137,7 +138,7 @@ class Account:
             )
         self._url = answer.headers["Location"]
 
-    def post(self, url: Any, payload: Mapping | None = None) -> AcmeAnswer:
+    def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeAnswer:
         """A signed HTTP request, with retries; without a payload it is a POST-as-GET."""
         content = b"" if payload is None else json.dumps(payload).encode()
         for dummy in range(_NONCE_ATTEMPTS):

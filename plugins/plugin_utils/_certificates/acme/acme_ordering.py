@@ -17,7 +17,7 @@ import hashlib
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -28,6 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import Challenge, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import Account, encode
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
@@ -39,6 +42,9 @@ try:
     from cryptography import x509
 except ImportError as error:
     note_missing_library(error)
+
+_ItemT = TypeVar("_ItemT")
+_RowT = TypeVar("_RowT", Row, IssuedRow)
 
 _TOKEN = re.compile(r"[A-Za-z0-9_-]{22,200}")
 _DNS_NAME = re.compile(r"(?:\*\.)?[a-z0-9][a-z0-9-]*(?:\.[a-z0-9][a-z0-9-]*)*")
@@ -59,7 +65,7 @@ class Csr:
     identifiers: tuple[tuple[str, str], ...]
 
 
-def choose_challenge(settings: Mapping) -> str:
+def choose_challenge(settings: AcmeSettings) -> str:
     """The challenge type of the option ``acme``."""
     if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
         raise OptionError("acme.webroot, acme.dns_tasks: give exactly one of them")
@@ -91,9 +97,11 @@ def _read_identifier(name: Any, kind: str) -> tuple[str, str]:
     return "dns", name.value.lower()
 
 
-def process_each(account: Account, items: Iterable[Mapping], work: Callable[[Mapping], dict], empty: dict) -> dict:
+def process_each(
+    account: Account, items: Iterable[_ItemT], work: Callable[[_ItemT], _RowT], empty: _RowT
+) -> TaskResult:
     """A module's result, with ``empty`` and an ``error`` as the row of each failure. An outage fails the rest."""
-    rows: list[dict] = []
+    rows: list[_RowT] = []
     errors: list[KeyopsError] = []
     for item in items:
         account.server.restart_timeout()
@@ -103,7 +111,9 @@ def process_each(account: Account, items: Iterable[Mapping], work: Callable[[Map
             rows.append(work(item))
         except KeyopsError as error:
             errors.append(error)
-            rows.append({**empty, "error": str(error)})
+            failed = empty.copy()
+            failed["error"] = str(error)
+            rows.append(failed)
     result = {"changed": len(errors) < len(rows), "results": rows}
     if not errors:
         return result
@@ -122,9 +132,9 @@ def place(account: Account, csr: Csr, replaces: str | None = None) -> str:
     return _require(answer, f"an order for {csr.identifiers[0][1]}").headers.get("Location", "")
 
 
-def list_challenges(account: Account, csr: Csr, url: str, kind: str) -> list[dict]:
+def list_challenges(account: Account, csr: Csr, url: str, kind: str) -> list[Challenge]:
     """What must be published for an order: ``name`` of the file or TXT record, and its ``value``."""
-    rows = []
+    rows: list[Challenge] = []
     for dummy, name, challenge in _list_pending(account, csr, url, kind):
         token = challenge.get("token")
         if not isinstance(token, str) or not _TOKEN.fullmatch(token):
@@ -137,7 +147,7 @@ def list_challenges(account: Account, csr: Csr, url: str, kind: str) -> list[dic
     return rows
 
 
-def _list_pending(account: Account, csr: Csr, url: str, kind: str) -> list[tuple[str, str, Mapping]]:
+def _list_pending(account: Account, csr: Csr, url: str, kind: str) -> list[tuple[str, str, Mapping[str, Any]]]:
     """URL, name and challenge of each authorization that is not valid yet."""
     urls = _require(account.post(url), "the order").body.get("authorizations")
     if not isinstance(urls, list) or len(urls) > len(csr.identifiers):
@@ -155,7 +165,7 @@ def _list_pending(account: Account, csr: Csr, url: str, kind: str) -> list[tuple
     return pending
 
 
-def _find_challenge(authorization: Mapping, name: str, kind: str) -> Mapping:
+def _find_challenge(authorization: Mapping[str, Any], name: str, kind: str) -> Mapping[str, Any]:
     offered = authorization.get("challenges")
     for challenge in offered if isinstance(offered, list) else ():
         if isinstance(challenge, Mapping) and challenge.get("type") == kind:
@@ -211,7 +221,7 @@ def _place_again(account: Account, csr: Csr, used: str) -> str:
     return url
 
 
-def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping:
+def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
     """The resource, once it has left this status."""
     pause = _FIRST_PAUSE
     while True:

@@ -6,20 +6,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_ordering
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import open_account
 
 
-def place_orders(settings: Mapping, orders: Iterable[Mapping], check_mode: bool = False) -> dict:
+def place_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
     """The result of acme_order; registers the account if it is new. If only some are placed, a failure has them."""
     kind = acme_ordering.choose_challenge(settings)
-    empty: dict = {"request": None, "url": None, "challenges": []}
+    empty: Row = {"request": None, "url": None, "challenges": []}
     with open_account(settings) as account:
 
-        def order(item: Mapping) -> dict:
+        def order(item: OrderItem) -> Row:
             csr = acme_ordering.read_csr(item["request"], kind)
             if check_mode:
                 return {**empty, "request": item["request"]}
@@ -31,22 +34,23 @@ def place_orders(settings: Mapping, orders: Iterable[Mapping], check_mode: bool 
         return acme_ordering.process_each(account, orders, order, empty)
 
 
-def complete_orders(settings: Mapping, orders: Iterable[Mapping], check_mode: bool = False) -> dict:
+def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
     """The result of acme_certificates. If only some are issued, a failure has them."""
     kind = acme_ordering.choose_challenge(settings)
     with open_account(settings) as account:
 
-        def complete(order: Mapping) -> dict:
+        def complete(order: Row) -> IssuedRow:
             if order.get("error"):
                 raise IssuerRefused(str(order["error"]))
             if check_mode:
                 return {"issued": None}
-            if not order.get("request") or not order.get("url"):
+            url = order.get("url")
+            if not order.get("request") or not url:
                 raise OptionError("orders: give the results of acme_order unchanged")
             csr = acme_ordering.read_csr(str(order["request"]), kind)
             if not account.find():
                 raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
-            acme_ordering.validate(account, csr, order["url"], kind)
-            return {"issued": acme_ordering.finalize(account, csr, order["url"])}
+            acme_ordering.validate(account, csr, url, kind)
+            return {"issued": acme_ordering.finalize(account, csr, url)}
 
-        return acme_ordering.process_each(account, orders, complete, {"issued": None})
+        return acme_ordering.process_each(account, orders, complete, IssuedRow(issued=None))

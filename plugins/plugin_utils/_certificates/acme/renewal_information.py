@@ -14,7 +14,7 @@ import contextlib
 import datetime
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     note_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, LookRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import encode
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
     AcmeAnswer,
@@ -37,6 +38,17 @@ except ImportError as error:
 #: Seconds. Every host of every run asks, and the answer is only advice.
 _TIMEOUT = 10
 _RFC_3339 = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)")
+
+
+class RenewalAdvice(TypedDict, total=False):
+    """What an ACME server reports of a certificate; empty if it reports nothing."""
+
+    renewal_id: str | None
+    renew_after: datetime.datetime
+
+
+class AdvisedRow(LookRow, RenewalAdvice):
+    """A key's row, with the advice on its certificate."""
 
 
 def identify_certificate(certificate: Any) -> str | None:
@@ -58,31 +70,33 @@ def look_up(server: AcmeConnection, certificate: Any) -> AcmeAnswer | None:
     return None if answer.status in (400, 404) else answer
 
 
-def add_windows(rows: Sequence[dict], items: Sequence[Mapping], now: datetime.datetime) -> tuple[list[dict], list[str]]:
+def add_windows(
+    rows: Sequence[LookRow], items: Sequence[KeyItem], now: datetime.datetime
+) -> tuple[list[AdvisedRow], list[str]]:
     """The rows of a rotation, with ``renewal_id`` and ``renew_after`` where they are known, and warnings."""
-    result = [dict(row) for row in rows]
+    result: list[AdvisedRow] = [{**row} for row in rows]
     warnings = []
-    by_server: dict[tuple[str, str | None], list[dict]] = {}
+    by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
     for row, item in zip(result, items):
         if item["acme"] and row["leaf"] and row["issuer_id"] in (None, "", item["issuer_id"]):
             by_server.setdefault((item["acme"]["directory"], item["acme"]["ca_cert"]), []).append(row)
     for (url, ca_cert), own in by_server.items():
         with contextlib.closing(AcmeConnection(url, ca_cert, _TIMEOUT)) as server:
-            for row in own:
+            for advised in own:
                 try:
-                    row.update(_read_advice(server, row, now))
+                    advised.update(_read_advice(server, advised, now))
                 except KeyopsError as error:
                     is_outage = isinstance(error, IssuerUnavailable)
-                    keys = ", ".join(each["key"] for each in own[own.index(row) :]) if is_outage else row["key"]
+                    keys = ", ".join(each["key"] for each in own[own.index(advised) :]) if is_outage else advised["key"]
                     warnings.append(f"{keys}: no renewal information, so only the expiry date counts: {error}")
                     if is_outage:
                         break
     return result, warnings
 
 
-def _read_advice(server: AcmeConnection, row: Mapping, now: datetime.datetime) -> dict:
+def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -> RenewalAdvice:
     try:
-        certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"]))
+        certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"] or ""))
     except (ValueError, x509.InvalidVersion) as error:
         raise FormatError("the host's certificate is malformed") from error
     server.restart_timeout()

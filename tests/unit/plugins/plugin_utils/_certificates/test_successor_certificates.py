@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 import ssl
 import textwrap
 from pathlib import Path
@@ -13,6 +14,9 @@ from pathlib import Path
 import pytest
 import rotating
 import story
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
 
 
 @pytest.fixture
@@ -91,3 +95,37 @@ def test_a_file_that_changes_after_validation_is_not_used(host: story.Machine) -
 
     host.on_relay = truncate
     assert switch(host)["results"][0]["state"] == "waiting"
+
+
+def prepare_case(host: story.Machine, monkeypatch: pytest.MonkeyPatch, case: str) -> None:
+    """Put a certificate of this kind at ``web.pem.next``."""
+    if case == "another key":
+        request = {"key": f"{host.folder}/web.key", "path": f"{host.folder}/web.csr.next", "subject": "CN=web"}
+        host.run("csr", keys=[request])
+    (host.folder / "extensions").write_text("basicConstraints=CA:TRUE")
+    options = () if case == "valid" else ("-extfile", host.folder / "extensions")
+    path = issue(host, "-days", "1", *options)
+    if case == "unreadable":
+        path.write_bytes(path.read_bytes()[:100])
+    if case == "expired":
+        later = times.now() + datetime.timedelta(days=2)
+        monkeypatch.setattr(times, "now", lambda: later)
+
+
+@pytest.mark.parametrize("case", ["refused", "valid", "expired", "another key", "unreadable"])
+def test_only_a_refused_certificate_of_the_successor_needs_revocation(
+    host: story.Machine, monkeypatch: pytest.MonkeyPatch, case: str
+) -> None:
+    prepare_case(host, monkeypatch, case)
+    verdicts = []
+    validate = successor_certificates.validate
+
+    def record(*arguments: object) -> successor_certificates.Verdict:
+        verdicts.append(validate(*arguments))
+        return verdicts[-1]
+
+    monkeypatch.setattr(successor_certificates, "validate", record)
+    switch(host)
+    (verdict,) = verdicts
+    assert verdict.needs_revocation == (case == "refused")
+    assert ("revoked" in (verdict.problem or "")) == verdict.needs_revocation

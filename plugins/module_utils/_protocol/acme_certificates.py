@@ -1,0 +1,20 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of the module acme_certificates, which runs on the controller only and returns ``IssuedRow``."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_order
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+
+
+class Options(TypedDict):
+    """The module's options."""
+
+    acme: AcmeSettings
+    #: The argument spec does not validate the items, so any member may be missing.
+    orders: list[acme_order.Row]

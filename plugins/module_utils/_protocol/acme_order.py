@@ -1,0 +1,45 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and rows of the module acme_order, which runs on the controller only."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+
+
+class OrderItem(TypedDict):
+    """An item of ``orders``."""
+
+    request: str
+    replaces: str | None
+
+
+class Options(TypedDict):
+    """The module's options."""
+
+    acme: AcmeSettings
+    orders: list[OrderItem]
+
+
+class Challenge(TypedDict):
+    """The name and content of a file or TXT record to publish."""
+
+    name: str
+    value: str
+
+
+class _OptionalRow(TypedDict, total=False):
+    #: Present only if this order failed.
+    error: str
+
+
+class Row(_OptionalRow):
+    """One order."""
+
+    request: str | None
+    url: str | None
+    challenges: list[Challenge]

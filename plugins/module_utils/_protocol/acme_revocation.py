@@ -1,0 +1,19 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of acme_revocation, which runs on the controller only and returns ``RevocationRow``."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+
+
+class Options(TypedDict):
+    """The module's options."""
+
+    acme: AcmeSettings
+    certificates: list[str]
+    reason: str

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step and rows of the module agent_post_quantum_key."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class Options(ExistingKeyItem):
+    """The module's options."""
+
+    certificate: str
+    algorithm: str
+    signing_key: str
+    signing_key_passphrase: str | None
+    signing_key_pin: str | None
+    signing_certificate: str
+    days: int
+    required: bool
+
+
+class _OptionalRow(TypedDict, total=False):
+    #: PEM, in the certificate's row only; None in check mode if the file does not exist yet.
+    certificate: str | None
+
+
+class Row(_OptionalRow):
+    """The key file or the certificate file."""
+
+    path: str
+    changed: bool
+
+
+GENERATE: Step[None, None, Row] = Step(None)

@@ -1,0 +1,93 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps and rows of the module csr."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ExistingKeyItem,
+    PolicyOptions,
+    StateDirOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class KeyAccess(ExistingKeyItem):
+    """A key in a file or on a token, with its passphrase or PIN."""
+
+    pin: str | None
+
+
+class PossessionOption(KeyAccess):
+    """The key that signs the CSR of a key that cannot sign."""
+
+    certificate: str
+
+
+class KeyItem(KeyAccess, ContentOptions):
+    """An item of ``keys``."""
+
+    path: str
+    usage: str | None
+    possession: PossessionOption | None
+    require_receipt: bool
+    mode: str | None
+    owner: str | None
+    group: str | None
+
+
+class Options(StateDirOptions, PolicyOptions):
+    """The module's options."""
+
+    keys: list[KeyItem]
+
+
+class Row(TypedDict):
+    """One CSR. In check mode, the facts are None if the key does not exist yet."""
+
+    key: str
+    path: str
+    usage: str | None
+    changed: bool
+    algorithm: str | None
+    key_id: str | None
+    subject: str | None
+    subject_alt_name: list[str] | None
+    key_usage: list[str] | None
+    extended_key_usage: list[str] | None
+    certificate_authority: bool | None
+    extensions: dict[str, str] | None
+    request: str | None
+
+
+class AskRequest(TypedDict):
+    """The archives that the vault has just confirmed."""
+
+    #: The digest of the sealed key, by key ID.
+    confirmed: Mapping[str, str]
+
+
+class UnconfirmedKey(TypedDict):
+    """A nonsigning key, and the archive that its receipt names."""
+
+    key: str
+    key_id: str
+    sealed_key: str
+
+
+class AskReply(TypedDict):
+    """The keys whose archives the vault must confirm first."""
+
+    unconfirmed: list[UnconfirmedKey]
+
+
+#: Write the CSRs, relying on the host's receipts.
+WRITE: Step[None, None, Row] = Step(None)
+#: The same, unless an archive is unconfirmed: then nothing changes, and there is a relay instead of rows.
+ASK: Step[AskRequest | None, AskReply | None, Row] = Step("ask")

@@ -1,0 +1,70 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options that say what a CSR requests, and the facts that are reported of it."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class ExtensionOption(TypedDict):
+    """An item of ``extensions``."""
+
+    oid: str
+    value: str
+    critical: bool
+
+
+class NameOptions(TypedDict):
+    """The names in a CSR."""
+
+    subject: object
+    subject_alt_name: list[str]
+
+
+class RequestOptions(NameOptions):
+    """What any key may request (``_options.REQUESTED``)."""
+
+    extended_key_usage: list[str]
+    extensions: list[ExtensionOption]
+
+
+class SignerRequestOptions(RequestOptions):
+    """What a signing key may request (``_options.REQUESTED_BY_SIGNER``)."""
+
+    certificate_authority: bool
+    tls_feature: list[str]
+
+
+class ContentOptions(SignerRequestOptions):
+    """All options that determine the content of a CSR."""
+
+    challenge_password: str | None
+
+
+class _OptionalContent(TypedDict, total=False):
+    extensions: list[ExtensionOption]
+    tls_feature: list[str]
+    challenge_password: str | None
+
+
+class PartialContentOptions(NameOptions, _OptionalContent):
+    """The same as ``ContentOptions``, for callers that do not have all of the options."""
+
+    extended_key_usage: list[str]
+    certificate_authority: bool
+
+
+class ContentFacts(TypedDict):
+    """The public content of a CSR."""
+
+    key_id: str
+    subject: str
+    subject_alt_name: list[str]
+    key_usage: list[str]
+    extended_key_usage: list[str]
+    certificate_authority: bool
+    #: The DER of each value in hexadecimal, by OID.
+    extensions: dict[str, str]

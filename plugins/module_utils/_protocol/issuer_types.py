@@ -1,0 +1,61 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and result rows that the modules for issuing and revoking certificates share."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class AcmeSettings(TypedDict):
+    """The option ``acme``."""
+
+    directory: str
+    ca_cert: str | None
+    account_key: str
+    account_key_passphrase: str | None
+    terms_agreed: bool
+    contact: list[str]
+    eab_key_id: str | None
+    eab_hmac_key: str | None
+    webroot: str | None
+    dns_tasks: str | None
+    timeout: int
+
+
+class CaOptions(TypedDict):
+    """A CA whose key is in a file or on a token."""
+
+    key: str
+    key_passphrase: str | None
+    key_pin: str | None
+    certificate: str
+    records: str | None
+    crl_days: int
+
+
+class _OptionalIssued(TypedDict, total=False):
+    #: The issuer's certificate in PEM. ACME does not report it.
+    issued_by: str | None
+    #: Present only if this CSR failed.
+    error: str
+
+
+class IssuedRow(_OptionalIssued):
+    """An issuer's reply to one CSR."""
+
+    #: The certificate and its chain in PEM; None in check mode and after an error.
+    issued: str | None
+
+
+class RevocationRow(TypedDict):
+    """What an issuer did with one certificate that was to be revoked."""
+
+    #: SHA-256 of the certificate's DER.
+    digest: str
+    #: ``revoked``, ``failed`` or ``unknown``.
+    state: str
+    changed: bool
+    problem: str | None

@@ -1,0 +1,163 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, steps and rows of the module key_certificate."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import SignerRequestOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+#: The suffix that the user's own tasks add to a certificate's path when they store their issuer's reply.
+HANDED_OVER = ".issued"
+
+
+class KeyItem(SignerRequestOptions):
+    """An item of ``keys``."""
+
+    key: str | None
+    passphrase: str | None
+    path: str
+    usage: str | None
+    certificate: str
+    #: As the user wrote it; issuers.py validates it. Hosts never receive it.
+    issuer: dict[str, Any] | None
+    issued: str | None
+    issued_by: str | None
+    issuer_id: str | None
+    days: int | None
+    renew: bool
+    renew_days: int
+    replaces: str | None
+
+
+class Options(StateDirOptions, PolicyOptions):
+    """The module's options."""
+
+    keys: list[KeyItem]
+    presume_requests: bool
+
+
+class RefusalNote(TypedDict):
+    """The host's note of a refused certificate. Without a note, all members but ``path`` are empty."""
+
+    #: The path of the note.
+    path: str
+    #: The digest of what was requested from which issuer.
+    order: str
+    serial: str
+    problem: str
+    #: The path of the refused certificate.
+    reply: str
+
+
+class LookRow(TypedDict):
+    """The existing files of one item. A string is empty if there is no such file or fact."""
+
+    request: str
+    certificate: str
+    #: The certificates in the file with the suffix ``HANDED_OVER``.
+    issued: str
+    #: SHA-256 of the certificate file.
+    digest: str
+    #: Whether the CSR file is newer than the certificate file.
+    newer: bool
+    #: The digest of what was requested when this collection installed the certificate.
+    asked: str
+    issuer_id: str
+    refused: RefusalNote
+    key_id: str
+    #: Whether another tool generated the key and installed its certificate.
+    foreign_key: bool
+
+
+class NewCertificate(TypedDict):
+    """A validated certificate to install."""
+
+    path: str
+    content: str
+    #: The ``digest`` that the file had in the step ``look``, and must still have.
+    digest: str
+    asked: str
+
+
+class RefusedCertificate(TypedDict):
+    """A refused certificate to keep in the state directory."""
+
+    #: The path at which it was to be installed.
+    path: str
+    content: str
+    serial: str
+    order: str
+    problem: str
+
+
+class WriteRequest(TypedDict):
+    """The changes to the host's files."""
+
+    write: list[NewCertificate]
+    #: The paths of the handed-over files that are used up.
+    remove: list[str]
+    refused: list[RefusedCertificate]
+
+
+#: The note of each refused certificate, by its ``path``.
+WriteReply = dict[str, RefusalNote]
+
+
+class WriteRow(TypedDict):
+    """One installed certificate."""
+
+    path: str
+    #: The path of the copy of its predecessor, or empty.
+    replaced: str
+
+
+class ChallengeRequest(TypedDict):
+    """The ACME HTTP-01 challenges of a task."""
+
+    webroot: str
+    #: The key authorization, by token.
+    challenges: dict[str, str]
+
+
+class CertificateSummary(TypedDict):
+    """The facts of a certificate in results and diffs; all are None without one."""
+
+    subject: str | None
+    issuer: str | None
+    serial: str | None
+    not_before: str | None
+    not_after: str | None
+    key_usage: list[str] | None
+    extended_key_usage: list[str] | None
+
+
+class Row(CertificateSummary):
+    """An item of the return value ``results``."""
+
+    key: str | None
+    path: str
+    certificate: str
+    changed: bool
+    problem: str | None
+    replaced: str | None
+    key_id: str | None
+    usage: str | None
+    request: str | None
+
+
+class WaitingRow(Row):
+    """An item of the return value ``waiting``."""
+
+    batch: str
+
+
+LOOK: Step[None, None, LookRow] = Step("look")
+WRITE: Step[WriteRequest, WriteReply, WriteRow] = Step("write")
+PUBLISH: Step[ChallengeRequest, None, None] = Step("publish")
+WITHDRAW: Step[ChallengeRequest, None, None] = Step("withdraw")

@@ -1,0 +1,29 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step and row of the module requester_certificate."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class Options(ExistingKeyItem):
+    """The module's options."""
+
+    certificate: str
+    name: str
+
+
+class Row(TypedDict):
+    """The certificate file."""
+
+    path: str
+    changed: bool
+
+
+ISSUE: Step[None, None, Row] = Step(None)

@@ -1,0 +1,31 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options, step and return values of the module revoked_certificates."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, RevocationRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class Options(CaOptions):
+    """The module's options."""
+
+    certificates: list[str]
+    reason: str
+
+
+class CrlResult(TypedDict):
+    """The additional return values, if the CRL was examined."""
+
+    crl: str
+    next_update: str | None
+    serials: list[str]
+
+
+#: The relay from the host is the error class to report if a row has failed.
+REVOKE: Step[None, str, RevocationRow] = Step(None)

@@ -1,0 +1,32 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options and step of the module signed_certificates."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class LinkOptions(TypedDict):
+    """The URLs that the CA puts into certificates."""
+
+    crl_url: str | None
+    ca_issuers_url: str | None
+    ocsp_url: str | None
+
+
+class Options(CaOptions, LinkOptions):
+    """The module's options."""
+
+    requests: list[str]
+    days: int
+    extensions: list[str]
+    on_refusal: str
+
+
+SIGN: Step[None, None, IssuedRow] = Step(None)
