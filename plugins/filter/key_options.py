@@ -13,7 +13,8 @@ version_added: 1.0.0
 description:
   - Returns the items of the list that apply to a module, each with only the options that the module accepts.
   - V(key_archive) selects the nonsigning keys whose C(archive) is not false. V(csr) selects the keys that have a
-    C(request). V(key_rotation), which also serves M(keyops.lifecycle.key_rotation_info), selects the keys in files.
+    C(request). V(key_rotation), which also serves M(keyops.lifecycle.key_rotation_info), selects the keys in files and
+    on tokens, except those whose URI has an C(id).
   - V(key_certificate) selects the keys that have a C(request) and an issuer. These items contain the issuer's
     credentials.
 author: keyops.lifecycle maintainers (@keyops)
@@ -55,14 +56,20 @@ _value:
   elements: dict
 """
 
+from collections.abc import Callable
+from typing import Any
+
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
 
 
-def key_options(keys: list[dict], module: str, issuer: object = None, notifies: bool = False) -> list[dict]:
+def key_options(
+    keys: list[DeclaredKey], module: str, issuer: object = None, notifies: bool = False
+) -> list[dict[str, Any]]:
     """See ``declared_keys.select``.
 
     Raises:
@@ -79,6 +86,6 @@ def key_options(keys: list[dict], module: str, issuer: object = None, notifies: 
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"key_options": key_options}

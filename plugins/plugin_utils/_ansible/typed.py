@@ -16,12 +16,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
 #: Mistakes that one message names.
 _NAMED = 5
@@ -42,7 +44,7 @@ class _Remarks:
     warnings: list[str] = field(default_factory=list)
 
 
-def read(spec: dict, options: Mapping) -> tuple[dict, list[str]]:
+def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
     """The options that a task gives, as the argument spec means them, and warnings.
 
     Raises:
@@ -62,17 +64,18 @@ def require_keys(keys: object) -> None:
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
 
 
-def read_listed_key(item: Mapping) -> dict:
+def read_listed_key(item: Mapping[str, Any]) -> DeclaredKey:
     """An item of a list like ``keyops_keys``, with what decides about the key as the modules mean it.
 
     Raises:
         OptionError: it cannot be read without guessing.
     """
     decisive = {name: item[name] for name in _LISTED_KEY if name in item}
-    return {**item, **read(_LISTED_KEY, decisive)[0]}
+    normalized, _warnings = read(_LISTED_KEY, decisive)
+    return cast(DeclaredKey, {**item, **normalized})
 
 
-def is_archived(item: Mapping) -> bool:
+def is_archived(item: DeclaredKey) -> bool:
     """Whether an item that ``read_listed_key`` has read is a key for the archive."""
     return (
         item.get("usage") in usage_attribute.NONSIGNING
@@ -81,14 +84,14 @@ def is_archived(item: Mapping) -> bool:
     )
 
 
-def _read_suboptions(spec: dict, options: Mapping, place: str, remarks: _Remarks) -> dict:
+def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], place: str, remarks: _Remarks) -> dict[str, Any]:
     return {
         name: _read_option(spec[name], value, f"{place}{name}", remarks) if name in spec else value
         for name, value in options.items()
     }
 
 
-def _read_option(option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
+def _read_option(option: ArgumentSpec, value: Any, name: str, remarks: _Remarks) -> Any:
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":
@@ -101,13 +104,13 @@ def _read_option(option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
     return [_read_single(single, item, each, remarks) for item, each in zip(items, names)]
 
 
-def _read_single(option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
+def _read_single(option: ArgumentSpec, value: Any, name: str, remarks: _Remarks) -> Any:
     if "options" in option and isinstance(value, Mapping):
         return _read_suboptions(option["options"], value, f"{name}.", remarks)
     return _try_reading(typed_values.read_single, option, value, name, remarks)
 
 
-def _try_reading(reader: Callable, option: dict, value: Any, name: str, remarks: _Remarks) -> Any:
+def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, remarks: _Remarks) -> Any:
     """What the reader makes of the value; of a mistake the user learns together with all others."""
     try:
         return reader(option, value, name, remarks.warnings.append)

@@ -2,25 +2,34 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""From a list like ``keyops_keys`` to the option ``keys`` of each module. A member that no module takes is refused."""
+"""Convert a list like ``keyops_keys`` into the option ``keys`` of each module.
+
+_ansible/key_schema.py declares the options of an item and their consumers. Any other option is refused, because a
+misspelt one would otherwise be dropped silently.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 Warn = Callable[[str], None]
+#: An item of a module's option ``keys``, before that module validates it.
+ModuleItem = dict[str, Any]
 
-#: The option ``keys`` of each module.
-_MODULES: dict[str, dict] = {
+#: The argument spec that contains the option ``keys`` of each module.
+_MODULES: dict[str, ArgumentSpec] = {
     "private_key": _options.NEW_KEYS,
     "key_archive": _options.ARCHIVED_KEYS,
     "csr": _options.REQUESTED_KEYS,
@@ -32,149 +41,170 @@ _MODULES: dict[str, dict] = {
     "lost_key_info": _options.SOUGHT_KEYS,
 }
 MODULES = (*_MODULES, "key_certificate")
-#: What a list of a host's keys does not say: it is known when the key is.
-_NOT_LISTED = {"key_id"}
-#: Comes from the issuer. In an item it would be a misplaced ``issuer: {acme: ...}``.
-_OF_ISSUER = {"acme"}
-#: Of the key's own file: a request that everybody may read has others.
-_FILE = {"mode", "owner", "group"}
-_SERVED = {"leaf", "chain", "fullchain", "reload", "restart"}
+#: An item with one of these options has a service to reload or a file to maintain.
+_SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart"}
 
 
-def expand(options: Mapping, warn: Warn) -> dict:
-    """The options of provisioned_keys, with a list for each of its modules in place of ``keys`` and ``issuer``."""
-    rest = dict(options)
-    keys = rest.pop("keys", None)
-    issuer = rest.pop("issuer", None)
+def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
+    """Return the options of provisioned_keys, with ``keys`` and ``issuer`` replaced by one list for each module."""
+    expanded = dict(options)
+    keys = expanded.pop("keys", None)
+    issuer = expanded.pop("issuer", None)
     if "keys" not in options:
         if issuer:
             raise OptionError("issuer: it applies only to keys; set keys, or the issuer of each item of certify")
-        return rest
-    if lists := [name for name in _options.KEYS_OF.values() if name in rest]:
-        raise OptionError(f"keys: it replaces {', '.join(lists)}; use one or the other")
-    notifies = validation.read(_options.DECLARED_KEYS, {"notifies": rest.get("notifies") or False})[0]["notifies"]
+        return expanded
+
+    conflicting = [name for name in _options.KEYS_OF.values() if name in expanded]
+    if conflicting:
+        raise OptionError(f"keys: it replaces {', '.join(conflicting)}; use one or the other")
+
+    validated, _warnings = validation.read(_options.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
     for module, name in _options.KEYS_OF.items():
-        if module != "key_archive" or rest.get("recovery_groups"):
-            rest[name] = select(keys, module, issuer, notifies, warn)
-    return rest
+        if module == "key_archive" and not expanded.get("recovery_groups"):
+            continue
+        expanded[name] = select(keys, module, issuer, validated["notifies"], warn)
+    return expanded
 
 
-def select(keys: list[dict], module: str, issuer: object, notifies: bool, warn: Warn) -> list[dict]:
-    """The items that concern a module, each with only the options that it takes.
+def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
+    """Return the items that apply to a module, each with only the options that the module accepts.
 
     Args:
-        issuer: of the keys that name none (issuers.py). A key with one has a certificate.
-        notifies: all keys concern key_services.
+        issuer: The default issuer (issuers.py). A key with an issuer has a certificate.
+        notifies: Whether key_services gets all keys, and not only those that name services or files.
 
     Raises:
-        OptionError: an item is no dictionary, or has a mistake.
+        OptionError: An item is not a dictionary, or is invalid.
     """
     try:
         typed.require_keys(keys)
-        if module == "key_certificate":  # its other options come from the issuer, and are no members of an item
-            return issuers.list_certificates(map(typed.read_listed_key, keys), issuer)
-        is_all = notifies or module != "key_services"
-        items = _read_items([item for item in _check_items(keys) if is_all or _SERVED.intersection(item)])
-        concerned = (item for item in items if _concerns(item, module, warn))
-        merged = (_MERGED.get(module, dict)(_add_certificate(item, issuer, module)) for item in concerned)
-        names = _list_options(module)
-        return [{name: value for name, value in item.items() if name in names} for item in merged]
+        if module == "key_certificate":
+            # The role rotate adds options for this module that users cannot declare.
+            return list(map(dict, issuers.list_certificates(map(typed.read_listed_key, keys), issuer)))
+        return _select_items(keys, module, issuer, notifies, warn)
     except OptionError as error:
         raise OptionError(f"keyops_keys: {error}") from None
 
 
-def _check_items(keys: list[dict]) -> list[dict]:
-    known = {"archive", "request", "issuer"}.union(*map(_list_options, _MODULES)) - _OF_ISSUER
+def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
     for item in keys:
-        if not isinstance(item.get("request", {}), Mapping):
-            raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
-        _check_names(item, item, known, "")
-        _check_names(item, item.get("request", {}), _list_options("csr"), "request: ")
-    return keys
+        _check_option_names(item)
+    if module == "key_services" and not notifies:
+        keys = [item for item in keys if _SERVICE_OPTIONS.intersection(item)]
+
+    consumed = key_schema.list_consumed_options(module)
+    selected = []
+    for raw_item in keys:
+        item = _normalize_item(raw_item)
+        if _applies_to_module(item, module, warn):
+            selected.append(_build_module_item(item, module, consumed, issuer))
+    return selected
 
 
-def _check_names(item: Mapping, options: Mapping, known: set[str], place: str) -> None:
-    """A mistyped name would be left out, and the key or its certificate lack what it says."""
-    unknown = sorted(show_name(name) for name in options.keys() - known)
+def _check_option_names(item: DeclaredKey) -> None:
+    request = item.get("request", {})
+    if not isinstance(request, Mapping):
+        raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
+    _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
+    _refuse_unknown_options(item, set(request), set(_get_suboptions("csr")), "request: ")
+
+
+def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str], prefix: str) -> None:
+    unknown = sorted(show_name(name) for name in names - known)
     if unknown:
-        meant = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
-        raise OptionError(f"{item.get('key')}: {place}unsupported option {', '.join(unknown)}{meant}")
+        hint = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
+        raise OptionError(f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}{hint}")
 
 
-def _read_items(keys: list[dict]) -> Iterator[dict]:
-    for item in keys:
-        try:
-            yield typed.read_listed_key(item)
-        except OptionError as error:
-            raise OptionError(f"{item.get('key')}: {error}") from error
+def _get_suboptions(module: str) -> ArgumentSpec:
+    return _MODULES[module]["keys"]["options"]
 
 
-def _add_certificate(item: Mapping, default: object, module: str) -> Mapping:
-    issuer = issuers.issuer_of(item, default)
-    if issuer is None:
-        return item
-    identity = issuers.describe_for_rotation(issuer) if module == "key_rotation" else {}
-    return {**item, "certificate": issuers.certificate_of(item), **identity}
+def _normalize_item(item: DeclaredKey) -> DeclaredKey:
+    try:
+        return typed.read_listed_key(item)
+    except OptionError as error:
+        raise OptionError(f"{item.get('key')}: {error}") from error
 
 
-def _choose_for_csr(item: Mapping) -> dict:
-    if not item["request"].get("path"):
-        raise OptionError(f"{item.get('key')}: request: path is missing; set it to the path of the CSR file")
-    return {**_leave_out(item, _FILE), **item["request"]}
-
-
-def _choose_for_private_key(item: Mapping) -> dict:
-    """On a token, a nonsigning key is made for its archive, and together with its certificate request.
-
-    The CSR of a key that may be destroyed is evidence of its usage.
-    """
-    options = _leave_out(item, {"archive", "request"})
-    may_destroy = item.get("state") == "absent" or item.get("regenerate", "fail") not in ("never", "fail")
-    if may_destroy and item.get("request", {}).get("path"):
-        options["certificates"] = [*item.get("certificates", ()), item["request"]["path"]]
-    if not is_token(str(item.get("key", ""))) or item.get("usage") not in NONSIGNING:
-        return options
-    if "archive" in item:
-        options["archive"] = item["archive"]
-    if "request" in item:
-        known = _options.REQUESTED
-        options["request"] = {name: value for name, value in item["request"].items() if name in known}
-    return options
-
-
-def _choose_for_key_rotation(item: Mapping) -> dict:
-    """The path of the request, and whether its key is archived, stand for what the other modules get of both."""
-    options = {**_leave_out(item, {"request"}), "archive": item.get("archive") != "never"}
-    return {**options, "request": item["request"]["path"]} if "path" in item.get("request", {}) else options
-
-
-_MERGED = {"csr": _choose_for_csr, "private_key": _choose_for_private_key, "key_rotation": _choose_for_key_rotation}
-
-
-def _leave_out(item: Mapping, names: set[str]) -> dict:
-    return {name: value for name, value in item.items() if name not in names}
-
-
-def _list_options(module: str) -> set[str]:
-    return set(_MODULES[module]["keys"]["options"]) - _NOT_LISTED
-
-
-def _concerns(item: dict, module: str, warn: Warn) -> bool:
+def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
     if item.get("state", "present") == "absent":
         return module == "private_key"
     if module == "key_archive":
         _require_usage(item, warn)
         return typed.is_archived(item)
-    if module == "key_rotation":  # which finds a key on a token by its label alone
-        return not is_token(str(item.get("key", ""))) or "id=" not in str(item["key"]).partition("?")[0]
-    return module != "csr" or "request" in item
+    if module == "key_rotation":
+        # Rotation finds a key on a token by its label alone, so it skips a URI that selects the key by its ID.
+        location = str(item.get("key", ""))
+        uri_path = location.partition("?")[0]
+        return not is_token(location) or "id=" not in uri_path
+    if module == "csr":
+        return "request" in item
+    return True
 
 
-def _require_usage(item: Mapping, warn: Warn) -> None:
-    """Nothing is left out of the archive without a word because nobody has said what it is for."""
+def _require_usage(item: DeclaredKey, warn: Warn) -> None:
+    """Refuse an empty usage and warn of a missing one, so that no key is silently left out of the archive."""
     if item.get("usage") or item.get("archive") == "never":
         return
-    problem = f"{item.get('key')}: usage is {'empty' if 'usage' in item else 'missing'}"
     if "usage" in item:
-        raise OptionError(f"{problem}; give one of {', '.join(_options.USAGES)}")
-    warn(f"keyops_keys: {problem}, so the key is not archived; set its usage, or archive: false")
+        raise OptionError(f"{item.get('key')}: usage is empty; give one of {', '.join(_options.USAGES)}")
+    warn(
+        f"keyops_keys: {item.get('key')}: usage is missing, so the key is not archived; "
+        "set its usage, or archive: false"
+    )
+
+
+def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
+    """Return the options that a module consumes, in the form of its argument spec."""
+    issuer = issuers.issuer_of(item, default_issuer)
+    if issuer is not None:
+        item = item.copy()
+        item["certificate"] = issuers.certificate_of(item)
+
+    options = {name: value for name, value in item.items() if name in consumed}
+    # These three have another form in each module, or only select the item.
+    for name in ("archive", "issuer", "request"):
+        options.pop(name, None)
+
+    if module == "csr":
+        options.update(_derive_csr_options(item))
+    elif module == "private_key":
+        options.update(_derive_generation_options(item))
+    elif module == "key_rotation":
+        options.update(_derive_rotation_options(item))
+        if issuer is not None:
+            options.update(issuers.describe_for_rotation(issuer))
+    return options
+
+
+def _derive_csr_options(item: DeclaredKey) -> ModuleItem:
+    if not item["request"].get("path"):
+        raise OptionError(f"{item.get('key')}: request: path is missing; set it to the path of the CSR file")
+    return item["request"]
+
+
+def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
+    options: ModuleItem = {}
+    request = item.get("request", {})
+
+    # The CSR of a key that may be destroyed is evidence of its usage.
+    may_destroy = item.get("state") == "absent" or item.get("regenerate", "fail") not in ("never", "fail")
+    if may_destroy and request.get("path"):
+        options["certificates"] = [*item.get("certificates", ()), request["path"]]
+
+    # A token decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.
+    if is_token(str(item.get("key", ""))) and item.get("usage") in NONSIGNING:
+        if "archive" in item:
+            options["archive"] = item["archive"]
+        if "request" in item:
+            options["request"] = {name: value for name, value in request.items() if name in _options.REQUESTED}
+    return options
+
+
+def _derive_rotation_options(item: DeclaredKey) -> ModuleItem:
+    options: ModuleItem = {"archive": item.get("archive") != "never"}
+    if "path" in item.get("request", {}):
+        options["request"] = item["request"]["path"]
+    return options

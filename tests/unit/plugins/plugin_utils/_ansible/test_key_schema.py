@@ -1,0 +1,70 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The schema of keyops_keys agrees with the modules, and no accepted option is dropped on its way to them."""
+
+from __future__ import annotations
+
+import importlib
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
+
+ISSUER = {"pki": {"role": "mail"}}
+#: A key on a token, for which private_key also consumes ``archive`` and ``request``.
+ITEM = {
+    "key": "pkcs11:token=hsm;object=mail?module-path=/lib/token.so",
+    "usage": "key_transport",
+    "request": {"path": "/mail.csr"},
+}
+#: Valid values for the options that the selection itself reads. All others are passed on unread.
+VALUES = {
+    "key": "/other.key",
+    "usage": "key_agreement",
+    "algorithm": "rsa-4096",
+    "state": "absent",
+    "archive": False,
+    "issuer": {"pki": {"role": "other"}},
+    "request": {"path": "/other.csr", "subject": "CN=other"},
+}
+#: Suboptions that are not copied from an item, with their source.
+NOT_FROM_ITEM = {
+    "csr": {"mode": "request", "owner": "request", "group": "request"},
+    "key_rotation": {"acme": "issuer"},
+    "key_recovery": {"key_id": "the vault"},
+    "recovery_request": {"key_id": "the vault"},
+}
+OPTIONS_AND_CONSUMERS = [(name, module) for name, option in key_schema.OPTIONS.items() for module in option.consumers]
+
+
+def read_suboptions(module):
+    imported = importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.modules.{module}")
+    return set(imported.ARGUMENT_SPEC["keys"]["options"])
+
+
+def select(item, module):
+    return declared_keys.select([item], module, ISSUER, True, pytest.fail)
+
+
+@pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)
+def test_every_option_reaches_each_of_its_consumers(name, module):
+    selected = select({**ITEM, name: VALUES.get(name, "other")}, module)
+    is_overridden = name == "path"
+    assert (selected == select(ITEM, module)) == is_overridden
+    for item in selected:
+        assert set(item) <= read_suboptions(module)
+
+
+@pytest.mark.parametrize("module", sorted(set(declared_keys.MODULES) - {"key_certificate"}))
+def test_every_suboption_of_a_module_is_declared_or_has_another_source(module):
+    undeclared = read_suboptions(module) - key_schema.list_consumed_options(module)
+    assert undeclared == set(NOT_FROM_ITEM.get(module, {}))
+
+
+def test_every_option_has_a_known_consumer():
+    for option in key_schema.OPTIONS.values():
+        assert option.consumers
+        assert set(option.consumers) <= set(declared_keys.MODULES)
