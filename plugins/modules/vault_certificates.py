@@ -17,7 +17,8 @@ description:
     each usage needs its own role, with C(key_usage) and the extended key usages set.
   - Each run issues new certificates. M(keyops.lifecycle.key_certificate) reports which keys need a certificate, and
     validates and installs the certificates.
-  - The role P(keyops.lifecycle.certify#role) uses this module for an C(issuer) with C(pki).
+  - The roles do not use this module. For an C(issuer) with C(pki), M(keyops.lifecycle.key_certificate) submits
+    the CSRs itself.
 options:
   mount:
     description: Path of the PKI secrets engine. O(vault.mount) refers to the archive and is not used here.
