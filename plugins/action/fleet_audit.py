@@ -6,10 +6,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.fleet_audit import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -25,16 +27,18 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     _requires_connection = False
 
-    def process(self, task: ControllerTask) -> dict:
-        """Judge what the option names, or what a variable of each host has."""
-        return run(replace(task, params={**task.params, "gathered": self._gather(task.params)}))
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        """Audit the results in the option ``gathered``, or in the variable of each host that ``gathered_as`` names."""
+        params = task.params.copy()
+        params["gathered"] = self._gather(task.params)
+        return run(replace(task, params=params))
 
-    def _gather(self, params: dict) -> Mapping:
+    def _gather(self, params: Options) -> dict[str, Any]:
         name = params["gathered_as"]
         if (name is None) == (params["gathered"] is None):
             raise OptionError("gathered, gathered_as: specify exactly one of them")
         if name is None:
-            return params["gathered"]
+            return params["gathered"] or {}
         # What modules returned is data. Raw, Ansible neither looks for templates in it nor copies it.
         raw_get = self._variables["hostvars"].raw_get
         late = [host for host in self._variables.get("ansible_play_batch", ()) if name not in raw_get(host)]
@@ -45,6 +49,6 @@ class ActionModule(LifecycleAction):
             )
         return {host: raw_get(host).get(name, {}) for host in self._variables["ansible_play_hosts_all"]}
 
-    def _mask(self, options: dict) -> dict:
-        hidden = {name: {} for name in _NOT_SHOWN if isinstance(options.get(name), dict)}
+    def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
+        hidden: dict[str, object] = {name: {} for name in _NOT_SHOWN if isinstance(options.get(name), dict)}
         return {**super()._mask(options), **hidden}

@@ -7,7 +7,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     host_patterns,
@@ -27,7 +30,7 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     _requires_connection = False
 
-    def process(self, task: ControllerTask) -> dict:
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
@@ -42,7 +45,7 @@ class ActionModule(LifecycleAction):
         host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
         return {"changed": False, "results": []}
 
-    def _require_hosts(self, task: ControllerTask) -> None:
+    def _require_hosts(self, task: ControllerTask[Options]) -> None:
         """Raise InventoryMistake unless the later plays have the hosts that they need."""
         # The keyword hosts is evaluated with these variables, which include none of the inventory.
         play_variables = self._task.get_variable_manager().get_vars(play=self._task.get_play())
@@ -67,12 +70,12 @@ class ActionModule(LifecycleAction):
         for name, variables, own in variables_of(names, self._variables):
             yield self._read_host(name, variables, own | of_play)
 
-    def _read_host(self, name: str, variables: dict, given: set[str]) -> Host:
+    def _read_host(self, name: str, variables: dict[str, Any], given: set[str]) -> Host:
         # The credentials for keyops_vault exist only after the role vault has run, and that role generates no keys.
         if self._variables.get("ansible_role_name") == "keyops.lifecycle.vault":
             variables = {**variables, "keyops_keys": []}
         return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable), given)
 
-    def _explain(self, failure: dict) -> dict:
+    def _explain(self, failure: TaskResult) -> TaskResult:
         """The message names the mistyped variables already."""
         return failure

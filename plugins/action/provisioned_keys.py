@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
@@ -21,11 +23,10 @@ class ActionModule(LifecycleAction):
     vault_guard = VaultGuard
     presumes_vault = True
 
-    @property
-    def may_make_vault(self) -> bool:
+    def _may_create_vault(self) -> bool:
         """Only with keys to generate or archive, as in the single modules."""
         return bool(self._user_options.get("generate") or self._user_options.get("archive"))
 
-    def _validate_options(self) -> dict:
+    def _validate_options(self) -> dict[str, Any]:
         self._user_options = declared_keys.expand(self._user_options, self._warn)
         return super()._validate_options()

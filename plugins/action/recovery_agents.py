@@ -22,5 +22,5 @@ class ActionModule(LifecycleAction):
     vault_required = True
     _requires_connection = False
 
-    def _open_vault(self, name: str, options: dict | None) -> Any:
+    def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
         return None if options is None and name == "destroyer_vault" else super()._open_vault(name, options)

@@ -19,7 +19,6 @@ class ActionModule(LifecycleAction):
     vault_required = True
     _requires_connection = False
 
-    @property
-    def may_make_vault(self) -> bool:
+    def _may_create_vault(self) -> bool:
         """Create a missing vault only to accept it as a new one."""
         return bool(self._user_options.get("accept_new_vault"))

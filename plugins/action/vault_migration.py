@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_migration import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_migration import run
@@ -21,7 +23,7 @@ class ActionModule(LifecycleAction):
     process = staticmethod(run)
     _requires_connection = False
 
-    def _open_vault(self, name: str, options: dict | None) -> NamedVault:
+    def _open_vault(self, name: str, options: dict[str, Any] | None) -> NamedVault:
         # A mistyped source is no empty vault; a destination is new as a rule.
         vault = open_vault(options, bool(self._task.check_mode), make=name == "destination")
         return NamedVault(vault, name, place_of(options or {}))

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_settings import ARGUMENT_SPEC
@@ -20,7 +21,7 @@ class ActionModule(VaultServerAction):
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
 
-    def _mask(self, options: dict) -> dict:
+    def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """Without the fields that the user calls secret."""
         masked = super()._mask(options)
         if isinstance(masked.get("settings"), list):

@@ -70,7 +70,7 @@ class CallbackModule(CallbackBase):
         self._statistics.hosts.update(failed=len(stats.failures), unreachable=len(stats.dark))
         self._write()
 
-    def _take(self, result: Any, status: dict | None = None) -> None:
+    def _take(self, result: Any, status: dict[str, Any] | None = None) -> None:
         task, fields, returned = take_ended_task(result)
         outcome = {**returned, **(status or {})}
         action = getattr(task, "resolved_action", None) or task.action

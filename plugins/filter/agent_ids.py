@@ -35,7 +35,8 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
@@ -44,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 
 
-def agent_ids(groups: list[dict]) -> list[dict]:
+def agent_ids(groups: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """``[{name, agent_id}]``, each agent once, in the order of the groups.
 
     Expired certificates count too: what was sealed to them is still opened with their keys.
@@ -52,7 +53,7 @@ def agent_ids(groups: list[dict]) -> list[dict]:
     Raises:
         AnsibleFilterError: when an agent has no readable encryption certificate.
     """
-    agents: dict[str, dict] = {}
+    agents: dict[str, dict[str, Any]] = {}
     for group in groups if isinstance(groups, Sequence) else [None]:
         for agent in group["agents"] if isinstance(group, Mapping) and "agents" in group else [None]:
             if not isinstance(agent, Mapping) or "name" not in agent:
@@ -65,7 +66,7 @@ def agent_ids(groups: list[dict]) -> list[dict]:
     return list(agents.values())
 
 
-def _read_agent_id(agent: Mapping) -> str:
+def _read_agent_id(agent: Mapping[str, Any]) -> str:
     try:
         return key_id_of_certificate(pem.read_only(str(agent.get("encryption_certificate", "")), pem.CERTIFICATE))
     except FormatError as error:
@@ -77,6 +78,6 @@ def _read_agent_id(agent: Mapping) -> str:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"agent_ids": agent_ids}

@@ -60,14 +60,17 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 
 
-def agent_keys(purposes: Sequence[Mapping], agent: str, folder: str, secrets: Mapping) -> list[dict]:
+def agent_keys(
+    purposes: Sequence[Mapping[str, Any]], agent: str, folder: str, secrets: Mapping[str, Any]
+) -> list[dict[str, Any]]:
     """Each key with its request in the agent's folder.
 
     An agent's own keys are not archived: a lost agent is replaced by another.
@@ -95,7 +98,7 @@ def agent_keys(purposes: Sequence[Mapping], agent: str, folder: str, secrets: Ma
     ]
 
 
-def _choose_options(purpose: Mapping, secrets: Mapping) -> dict:
+def _choose_options(purpose: Mapping[str, Any], secrets: Mapping[str, Any]) -> dict[str, Any]:
     if not is_token(purpose["key"]):
         if secrets.get("passphrase") is None:
             raise AnsibleFilterError(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")
@@ -116,6 +119,6 @@ def _choose_options(purpose: Mapping, secrets: Mapping) -> dict:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"agent_keys": agent_keys}

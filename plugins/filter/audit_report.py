@@ -52,14 +52,18 @@ _value:
   type: raw
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from ansible.errors import AnsibleFilterError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import HistoryEntry, Outcome
 
 _FORMS = ("page", "sarif", "metrics")
 
 
-def audit_report(audit: Mapping, form: str, history: Sequence[Mapping] = (), title: str = "Private keys") -> object:
+def audit_report(
+    audit: Outcome, form: str, history: Sequence[HistoryEntry] = (), title: str = "Private keys"
+) -> object:
     """The outcome in another form.
 
     Raises:
@@ -83,6 +87,6 @@ def audit_report(audit: Mapping, form: str, history: Sequence[Mapping] = (), tit
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"audit_report": audit_report}

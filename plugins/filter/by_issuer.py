@@ -48,6 +48,9 @@ _value:
   elements: dict
 """
 
+from collections.abc import Callable
+from typing import Any
+
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -55,7 +58,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
-def by_issuer(keys: list[dict], issuer: object = None, passphrases: bool = False) -> list[dict]:
+def by_issuer(
+    keys: list[dict[str, Any]], issuer: object = None, passphrases: bool = False
+) -> list[issuers.IssuerGroup]:
     """See ``issuers.sort_by_issuer``.
 
     Raises:
@@ -71,6 +76,6 @@ def by_issuer(keys: list[dict], issuer: object = None, passphrases: bool = False
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"by_issuer": by_issuer}

@@ -46,10 +46,11 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 
-def ca_batches(hosts: Sequence[str], hostvars: Mapping, host: str) -> list[dict]:
+def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> list[dict[str, Any]]:
     """Only a leader reads the variables of all hosts; the others stop at their leader."""
 
     def list_requests(name: str, batch: str) -> list[str]:
@@ -67,6 +68,6 @@ def ca_batches(hosts: Sequence[str], hostvars: Mapping, host: str) -> list[dict]
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"ca_batches": ca_batches}

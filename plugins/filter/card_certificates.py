@@ -42,7 +42,8 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
@@ -51,7 +52,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
-def card_certificates(exports: Sequence[Mapping], keys: Sequence[Mapping], issuer: object = None) -> list[dict]:
+def card_certificates(
+    exports: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], issuer: object = None
+) -> list[dict[str, Any]]:
     """The keys that are exported into cards, and those that the same cards have made.
 
     Args:
@@ -86,7 +89,7 @@ def _read_card(text: str) -> tuple[str | None, ...]:
     return named.module_path, named.token, named.serial
 
 
-def _make_item(key: str, item: Mapping, certificate: str) -> dict:
+def _make_item(key: str, item: Mapping[str, Any], certificate: str) -> dict[str, Any]:
     pin = {"pin": item["pin"]} if item.get("pin") is not None else {}
     return {"key": key, **pin, "certificate": certificate}
 
@@ -94,6 +97,6 @@ def _make_item(key: str, item: Mapping, certificate: str) -> dict:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"card_certificates": card_certificates}

@@ -34,10 +34,11 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 
-def exported_keys(exports: Sequence[Mapping]) -> list[dict]:
+def exported_keys(exports: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Each key once, as key_export_info takes it."""
     places: dict[str, list[str]] = {}
     for export in exports:
@@ -49,6 +50,6 @@ def exported_keys(exports: Sequence[Mapping]) -> list[dict]:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"exported_keys": exported_keys}

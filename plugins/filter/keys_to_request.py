@@ -51,10 +51,13 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 
-def keys_to_request(rows: Sequence[Mapping], keys: Sequence[Mapping], key_ids: Sequence[str] = ()) -> list[dict]:
+def keys_to_request(
+    rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] = ()
+) -> list[dict[str, Any]]:
     """Each lost key with the options of its place, and further keys.
 
     Args:
@@ -70,6 +73,6 @@ def keys_to_request(rows: Sequence[Mapping], keys: Sequence[Mapping], key_ids: S
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"keys_to_request": keys_to_request}

@@ -37,13 +37,17 @@ _value:
   elements: dict
 """
 
+from collections.abc import Callable
+from typing import Any
+
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 
 
-def merged_revocations(attempts: list[dict]) -> list[dict]:
+def merged_revocations(attempts: list[dict[str, Any]]) -> list[RevocationRow]:
     """See ``revocation_outcomes.merge``.
 
     Raises:
@@ -58,6 +62,6 @@ def merged_revocations(attempts: list[dict]) -> list[dict]:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"merged_revocations": merged_revocations}

@@ -45,7 +45,8 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
@@ -53,7 +54,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
 
-def must_archive(keys: list[dict], policy: object, recovery_groups: list | None = None) -> list[dict]:
+def must_archive(
+    keys: list[dict[str, Any]], policy: object, recovery_groups: list[object] | None = None
+) -> list[dict[str, Any]]:
     """The items whose usage has the rule ``archive: required``; none of keys that are to go.
 
     Raises:
@@ -80,7 +83,7 @@ def must_archive(keys: list[dict], policy: object, recovery_groups: list | None 
     ]
 
 
-def _is_required(rules: Mapping) -> bool:
+def _is_required(rules: Mapping[str, Any]) -> bool:
     rule = rules.get("archive")
     return rule is not None and rule.enforced and rule.value == "required"
 
@@ -88,6 +91,6 @@ def _is_required(rules: Mapping) -> bool:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"must_archive": must_archive}

@@ -40,12 +40,15 @@ _value:
   type: dict
 """
 
+from collections.abc import Callable
+from typing import Any
+
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 
 
-def pkcs11_uri(value: str) -> dict:
+def pkcs11_uri(value: str) -> dict[str, Any]:
     """The parts of the URI; see pkcs11_uri.yml.
 
     Raises:
@@ -71,6 +74,6 @@ def pkcs11_uri(value: str) -> dict:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"pkcs11_uri": pkcs11_uri}

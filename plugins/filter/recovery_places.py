@@ -51,12 +51,15 @@ _value:
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 
 
-def recovery_places(rows: Sequence[Mapping], keys: Sequence[Mapping], host: str) -> list[dict]:
+def recovery_places(
+    rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], host: str
+) -> list[dict[str, Any]]:
     """Each key with a place: the one that the request names, or else the last one that this host archived it from.
 
     A key that was archived from a PKCS#12 file does not go back into it.
@@ -71,7 +74,7 @@ def recovery_places(rows: Sequence[Mapping], keys: Sequence[Mapping], host: str)
     return [{**items.get(place, {}), "key_id": row["key_id"], "key": place} for row, place in places if place]
 
 
-def _find_own_place(row: Mapping, items: Mapping, host: str) -> str | None:
+def _find_own_place(row: Mapping[str, Any], items: Mapping[str, Any], host: str) -> str | None:
     archived = [revision["place"] for revision in row["revisions"] if revision["host"] == host][-1:]
     return next((place for place in archived if place in items and not _PKCS12.search(place)), None)
 
@@ -79,6 +82,6 @@ def _find_own_place(row: Mapping, items: Mapping, host: str) -> str | None:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"recovery_places": recovery_places}

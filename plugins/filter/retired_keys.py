@@ -46,7 +46,7 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
@@ -93,7 +93,7 @@ def _make_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, obj
 def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]:
     """Return the paths at which certificates and CSRs of the key may be."""
     request = item.get("request")
-    files = {
+    files: rotation_files.RotationPaths = {
         "key": item["key"],
         "certificate": item.get("certificate"),
         "request": request.get("path") if isinstance(request, Mapping) else request,
@@ -105,12 +105,12 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     public = rotation_files.list_public(files)
     if old["key"].endswith(".next"):
         return [rotation_files.next_of(rotation_files.aside(files, option)) for option in public]
-    return [*(files[option] for option in public), *item.get("certificates", ())]
+    return [*(rotation_files.get_path(files, option) for option in public), *item.get("certificates", ())]
 
 
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"retired_keys": retired_keys}

@@ -55,6 +55,7 @@ _value:
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 _SHOWN = 10
 
@@ -63,12 +64,14 @@ _SHOWN = 10
 class _Outcome:
     """What happened to the key of a result's row; ``undone`` if it needs attention instead."""
 
-    row: Mapping
+    row: Mapping[str, Any]
     text: str
     undone: bool = False
 
 
-def run_summary(hosts: Iterable[str], hostvars: Mapping, steps: Iterable[str], check_mode: bool = False) -> list[str]:
+def run_summary(
+    hosts: Iterable[str], hostvars: Mapping[str, Any], steps: Iterable[str], check_mode: bool = False
+) -> list[str]:
     """A line for each of the first keys, those that need attention first; then the number of the others."""
     readers = [_STEPS[step] for step in steps]
     keys: dict[tuple[str, str], list[_Outcome]] = {}
@@ -89,11 +92,11 @@ def _write_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> str:
     return f"{' '.join(filter(None, (host, outcomes[0].row.get('key'), key_id)))}: {', '.join(dict.fromkeys(texts))}"
 
 
-def _list_rows(variables: Mapping, name: str) -> list[Mapping]:
+def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
     return list(variables.get(name, {}).get("results") or ())
 
 
-def _read_result(variables: Mapping, name: str, verb: str = "") -> Iterator[_Outcome]:
+def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Iterator[_Outcome]:
     """The outcomes of one registered result. Without a verb, each row names its action."""
     yield from _read_failure(variables, name)
     for row in _list_rows(variables, name):
@@ -105,7 +108,7 @@ def _read_result(variables: Mapping, name: str, verb: str = "") -> Iterator[_Out
             yield _Outcome(row, verb or row["action"])
 
 
-def _read_failure(variables: Mapping, name: str) -> Iterator[_Outcome]:
+def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[_Outcome]:
     result = variables.get(name, {})
     if result.get("unreachable"):
         yield _Outcome({}, "UNREACHABLE", True)
@@ -113,7 +116,7 @@ def _read_failure(variables: Mapping, name: str) -> Iterator[_Outcome]:
         yield _Outcome({}, f"FAILED ({result.get('error_class') or 'see above'})", True)
 
 
-def _read_provision(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
         yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
@@ -124,7 +127,7 @@ def _read_provision(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]
             yield _Outcome(row, "certified" if done else "NOT certified", not done)
 
 
-def _find_certified(variables: Mapping, name: str) -> set[str]:
+def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
     """The keys that a pass has certified itself, or left to the tasks of the role certify."""
     result = variables.get(name, {}).get("certified", {})
     waiting = {row["key"] for row in result.get("waiting", ())}
@@ -132,7 +135,7 @@ def _find_certified(variables: Mapping, name: str) -> set[str]:
     return own | waiting.intersection(variables.get("__keyops_certified", ()))
 
 
-def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
+def _read_rotate(variables: Mapping[str, Any], check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "keyops_rotation")
     certified = _find_certified(variables, "__keyops_prepared_keys")
     switched = {row["key"]: row for row in _list_rows(variables, "__keyops_switch")}
@@ -157,7 +160,7 @@ def _read_rotate(variables: Mapping, check_mode: bool) -> Iterator[_Outcome]:
             yield _Outcome(row, f"NOT rotated ({after.get('problem') or 'see above'})", True)
 
 
-def _read_deliver(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "__keyops_delivered")
     for row in _list_rows(variables, "__keyops_delivered"):
         if row["changed"]:
@@ -167,24 +170,24 @@ def _read_deliver(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_result(variables, "__keyops_cleared")
 
 
-def _read_request(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "keyops_request")
     yield from (_Outcome(row, "requested") for row in _list_rows(variables, "keyops_request"))
 
 
-def _read_approve(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+def _read_approve(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     for row in _list_rows(variables, "__keyops_approval"):
         yield _Outcome(row, "approved" if row["groups"] else "NOT approved", not row["groups"])
 
 
-def _read_decrypt(variables: Mapping, _check_mode: bool) -> Iterator[_Outcome]:
+def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     yield from _read_failure(variables, "__keyops_data_recovered")
     used = [row.get("key_ids") or {} for row in _list_rows(variables, "__keyops_data_recovered")]
     for key_id in sorted(set().union(*used)):
         yield _Outcome({"key_id": key_id}, f"used to decrypt {sum(each.get(key_id, 0) for each in used)} item(s)")
 
 
-_STEPS: dict[str, Callable[[Mapping, bool], Iterator[_Outcome]]] = {
+_STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[_Outcome]]] = {
     "provision": _read_provision,
     "archive": lambda variables, _check_mode: _read_result(variables, "__keyops_archived", "archived"),
     "rotate": _read_rotate,
@@ -199,6 +202,6 @@ _STEPS: dict[str, Callable[[Mapping, bool], Iterator[_Outcome]]] = {
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"run_summary": run_summary}

@@ -41,10 +41,11 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 
-def sources_below(sources: Sequence[Mapping], folder: str) -> list[dict]:
+def sources_below(sources: Sequence[Mapping[str, Any]], folder: str) -> list[dict[str, Any]]:
     """Each source, with its ``dest`` below the folder."""
     return [{**source, "dest": f"{folder}/{source['dest']}"} for source in sources]
 
@@ -52,6 +53,6 @@ def sources_below(sources: Sequence[Mapping], folder: str) -> list[dict]:
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"sources_below": sources_below}

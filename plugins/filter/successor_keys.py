@@ -49,11 +49,16 @@ _value:
   elements: dict
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import aside, next_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
+    RotationPaths,
+    aside,
+    next_of,
+)
 
 #: States of a key whose successor is made, certified, or ready.
 _COMING = ("due", "waiting", "ready")
@@ -61,7 +66,9 @@ _COMING = ("due", "waiting", "ready")
 _OWN = ("regenerate", "certificate", "certificates")
 
 
-def successor_keys(keys: Sequence[dict], rows: Sequence[Mapping], rotated: Sequence[Mapping]) -> list[dict]:
+def successor_keys(
+    keys: Sequence[dict[str, Any]], rows: Sequence[Mapping[str, Any]], rotated: Sequence[Mapping[str, Any]]
+) -> list[dict[str, Any]]:
     """Each successor has the options of its key, at its own place and with its own request and certificate.
 
     Args:
@@ -77,10 +84,15 @@ def successor_keys(keys: Sequence[dict], rows: Sequence[Mapping], rotated: Seque
     ]
 
 
-def _make_successor(item: Mapping, row: Mapping, certificate: str | None) -> dict:
+def _make_successor(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
     successor = {name: value for name, value in item.items() if name not in _OWN}
     successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
-    files = {**item, "certificate": certificate, "request": item.get("request", {}).get("path")}
+    files = RotationPaths(
+        key=item["key"],
+        certificate=certificate,
+        request=item.get("request", {}).get("path"),
+        rotation_dir=item.get("rotation_dir"),
+    )
     if "request" in item:
         successor["request"] = {**item["request"], "path": next_of(aside(files, "request"))}
     if is_token(str(row["key"])) and item.get("usage") not in NONSIGNING:
@@ -93,6 +105,6 @@ def _make_successor(item: Mapping, row: Mapping, certificate: str | None) -> dic
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"successor_keys": successor_keys}

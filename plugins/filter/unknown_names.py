@@ -40,12 +40,14 @@ _value:
   elements: str
 """
 
+from collections.abc import Callable
+
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 
 class FilterModule:
     """The filters of this file."""
 
-    def filters(self) -> dict:
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"unknown_names": list_unknown}

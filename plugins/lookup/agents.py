@@ -54,12 +54,14 @@ _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_c
 class LookupModule(LookupBase):
     """The lookup."""
 
-    def run(self, terms: list[str], variables: dict | None = None, **kwargs: Any) -> list[list[dict]]:
+    def run(
+        self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any
+    ) -> list[list[dict[str, Any]]]:
         """The agents of each folder, as one list each."""
         return [_read_agents(Path(term)) for term in terms]
 
 
-def _read_agents(folder: Path) -> list[dict]:
+def _read_agents(folder: Path) -> list[dict[str, Any]]:
     if not folder.is_dir():
         raise AnsibleLookupError(
             f"agents: {folder} is not a directory; correct the path in keyops_recovery_groups, or create it and "
@@ -79,7 +81,7 @@ def _read_agents(folder: Path) -> list[dict]:
     return [_read_agent(path) for path in files]
 
 
-def _read_agent(path: Path) -> dict:
+def _read_agent(path: Path) -> dict[str, Any]:
     try:
         agent = yaml.safe_load(path.read_bytes())
     except (OSError, ValueError, yaml.YAMLError) as error:

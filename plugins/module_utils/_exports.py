@@ -16,6 +16,7 @@ import hashlib
 import os
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -53,8 +54,8 @@ class Made:
     """
 
     digest: str
-    facts: dict
-    keys: list = field(default_factory=list)
+    facts: dict[str, Any]
+    keys: list[dict[str, str]] = field(default_factory=list)
     password_digest: str = ""
     pending: str = ""
     told: bool = False
@@ -102,7 +103,7 @@ def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
             problems.append(str(error))
 
 
-def _load(path: str, content: bytes) -> dict:
+def _load(path: str, content: bytes) -> dict[str, Any]:
     try:
         value = canonical.load_object(content, _FORMAT, _FIELDS)
         for export in value["made"]:

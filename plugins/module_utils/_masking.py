@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 #: Characters of a value that a message shows.
 _SHOWN = 80
@@ -16,7 +19,7 @@ _SHOWN = 80
 MASK = "VALUE_SPECIFIED_IN_NO_LOG_PARAMETER"
 
 
-def mask(spec: dict, params: dict) -> dict:
+def mask(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
     """A copy of ``params`` without secrets: every option that the spec marks ``no_log`` is replaced by MASK.
 
     Whole values are replaced, never substrings: a short secret would otherwise make holes in key IDs and base64, and
@@ -34,7 +37,7 @@ def show_name(name: object) -> str:
     return re.sub(r"(?s)[:=\s].+", ":... (write 'name: value', with a space)", str(name))
 
 
-def _mask_option(option: dict, value: object) -> object:
+def _mask_option(option: ArgumentSpec, value: object) -> object:
     if value is None:
         return None
     if option.get("no_log"):
@@ -61,13 +64,13 @@ def show(value: object) -> str:
     return repr(text if len(text) <= _SHOWN else f"{text[:_SHOWN]}...")
 
 
-def find_secrets(spec: dict, params: dict) -> Iterator[tuple[str, object]]:
+def find_secrets(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, object]]:
     """Name and value of every secret that is given. Those in a ``no_log`` dictionary have a spec of their own."""
     given = _walk_values(spec, params)
     return ((name, value) for name, option, value in given if option.get("no_log") and option.get("type") != "dict")
 
 
-def _walk_values(spec: dict, params: dict) -> Iterator[tuple[str, dict, object]]:
+def _walk_values(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], object]]:
     """Name, spec and value of every option that is given, with those in suboptions."""
     for name, option in spec.items():
         value = params.get(name)

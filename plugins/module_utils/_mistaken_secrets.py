@@ -14,8 +14,11 @@ What has one already still opens, and every task says so.
 
 from __future__ import annotations
 
+from typing import Any
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 _CAUSE = "it contains a line break, such as the one that `echo TEXT | ansible-vault encrypt_string` or YAML's | appends"
 _REMEDY = "remove the line break (`printf %s TEXT | ansible-vault encrypt_string`)"
@@ -51,7 +54,7 @@ def refuse_in_header(option: str, secret: str | None) -> None:
         raise OptionError(f"{option}: {_CAUSE}, and cannot be sent in an HTTP header; {_REMEDY}")
 
 
-def make_warnings(spec: dict, params: dict) -> list[str]:
+def make_warnings(spec: ArgumentSpec, params: dict[str, Any]) -> list[str]:
     """One for every option whose secret has one; it is used as it is."""
     mistakes = {name: _find_mistake(secret) for name, secret in _masking.find_secrets(spec, params)}
     return [

@@ -23,7 +23,7 @@ import gc
 import json
 import resource
 import traceback
-from typing import Callable
+from typing import Any, Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -37,13 +37,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, require_libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 
 
 class _Module(AnsibleModule):
     """An Ansible module that logs its invocation as it returns it: without secrets."""
 
-    params: dict
+    params: dict[str, Any]
 
     def _log_invocation(self) -> None:
         self.no_log_values.clear()
@@ -55,7 +56,7 @@ class _Module(AnsibleModule):
             self.params = params
 
 
-def run_module(argument_spec: dict, flow: Callable[[HostTask], FlowResult], **kwargs: object) -> None:
+def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyFlowResult], **kwargs: object) -> None:
     """Run one flow as an Ansible module and exit.
 
     Args:
@@ -85,7 +86,7 @@ def run_module(argument_spec: dict, flow: Callable[[HostTask], FlowResult], **kw
     return module.exit_json(invocation=invocation, **_make_returned(module, outcome))
 
 
-def controller_only(argument_spec: dict) -> None:
+def controller_only(argument_spec: ArgumentSpec) -> None:
     """Be a module whose action plugin does all the work: where it gets as far as a host, it fails and says why."""
     module = AnsibleModule(argument_spec=argument_spec, supports_check_mode=True)
     module.fail_json(
@@ -100,7 +101,7 @@ def digest_of(results: object, relay: object) -> str:
     return canonical.hash_bytes(json.dumps([results, relay], sort_keys=True).encode())
 
 
-def run_flow(flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResult | dict:
+def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult | dict[str, Any]:
     """The flow's result, or ``msg`` and ``error_class`` of its failure."""
     try:
         require_libraries()
@@ -119,7 +120,7 @@ def run_flow(flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResu
         return {"msg": message, "error_class": "InternalError"}
 
 
-def _make_returned(module: AnsibleModule, outcome: FlowResult) -> dict:
+def _make_returned(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
     returned = {**outcome.extra, "changed": outcome.changed, "results": outcome.results}
     if outcome.diff and module._diff:
         returned["diff"] = outcome.diff
@@ -128,5 +129,5 @@ def _make_returned(module: AnsibleModule, outcome: FlowResult) -> dict:
     return returned
 
 
-def _mask_invocation(spec: dict, params: dict) -> dict:
+def _mask_invocation(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in _masking.mask(spec, params).items() if name not in _options.STEP}

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _importing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 _importing.compile_less(getattr(__spec__, "loader", None))  # modules import this file before all others
 
@@ -46,7 +47,7 @@ VAULT = {
 _ACME_SERVER = {"directory": {"type": "str", "required": True}, "ca_cert": {"type": "path"}}
 
 #: The settings of an issuer of the kind acme, for modules that run on the controller only.
-ACME: dict = {
+ACME: ArgumentSpec = {
     "acme": {
         "type": "dict",
         "required": True,
@@ -66,14 +67,14 @@ ACME: dict = {
 }
 
 #: Taken out by the action: hosts never see it.
-POLICY: dict = {"policy": {"type": "raw"}}
+POLICY: ArgumentSpec = {"policy": {"type": "raw"}}
 
 STATE_DIR = {"state_dir": {"type": "path"}}
 
 #: A folder on the controller; see _approvals/request_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 
-EXPECTED_HEADS: dict = {
+EXPECTED_HEADS: ArgumentSpec = {
     "expected_heads": {
         "type": "list",
         "elements": "dict",
@@ -82,7 +83,7 @@ EXPECTED_HEADS: dict = {
     },
 }
 
-RECOVERY_GROUPS: dict = {
+RECOVERY_GROUPS: ArgumentSpec = {
     "recovery_groups": {
         "type": "list",
         "elements": "dict",
@@ -111,23 +112,23 @@ RECOVERY_GROUPS: dict = {
 }
 
 #: The groups of all hosts, for modules that only compare the vault with them.
-PRESENT_GROUPS: dict = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
+PRESENT_GROUPS: ArgumentSpec = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
 
 #: Of modules that take keys out of use.
-REVOCATIONS: dict = {
+REVOCATIONS: ArgumentSpec = {
     "reason": {"type": "str", "required": True},
     "revoked": {"type": "list", "elements": "dict", "default": []},
     "revoked_by_hand": {"type": "list", "elements": "str", "default": []},
 }
 
 #: The ML-KEM key of a recovery agent on its own machine.
-POST_QUANTUM_KEY: dict = {
+POST_QUANTUM_KEY: ArgumentSpec = {
     "post_quantum_key": {"type": "path", "no_log": False},
     "post_quantum_key_passphrase": {"type": "str", "no_log": True},
 }
 
 #: The keys of a recovery agent on its own machine.
-AGENT_KEYS: dict = {
+AGENT_KEYS: ArgumentSpec = {
     "agent": {"type": "str", "required": True},
     "encryption_key": {"type": "str", "required": True, "no_log": False},
     "encryption_key_passphrase": {"type": "str", "no_log": True},
@@ -176,7 +177,7 @@ CA = {
 }
 
 #: What signed_certificates takes.
-SIGNING_CA: dict = {
+SIGNING_CA: ArgumentSpec = {
     **CA,
     "requests": {"type": "list", "elements": "str", "required": True},
     "days": {"type": "int", "default": 365},
@@ -188,7 +189,7 @@ SIGNING_CA: dict = {
 }
 
 #: What vault_certificates takes.
-PKI_ENGINE: dict = {
+PKI_ENGINE: ArgumentSpec = {
     **VAULT,
     "mount": {"type": "str", "default": "pki"},
     "role": {"type": "str", "required": True},
@@ -236,7 +237,7 @@ KEY_ON_TOKEN = {
 }
 
 #: What private_key takes.
-NEW_KEYS: dict = {
+NEW_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -265,7 +266,7 @@ NEW_KEYS: dict = {
 }
 
 #: What key_archive takes beside vault, groups, policy and state.
-ARCHIVED_KEYS: dict = {
+ARCHIVED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -290,7 +291,7 @@ ARCHIVED_KEYS: dict = {
 }
 
 #: The keys of key_rotation and key_rotation_info.
-ROTATED_KEYS: dict = {
+ROTATED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -318,7 +319,7 @@ ROTATED_KEYS: dict = {
 }
 
 #: The keys of key_services.
-SERVED_KEYS: dict = {
+SERVED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -333,7 +334,7 @@ SERVED_KEYS: dict = {
 }
 
 #: The keys of lost_key_info.
-SOUGHT_KEYS: dict = {
+SOUGHT_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -344,7 +345,7 @@ SOUGHT_KEYS: dict = {
 }
 
 #: The keys of private_key_info.
-INSPECTED_KEYS: dict = {
+INSPECTED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -361,7 +362,7 @@ INSPECTED_KEYS: dict = {
 }
 
 #: The keys of recovery_request.
-WANTED_KEYS: dict = {
+WANTED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -375,7 +376,7 @@ WANTED_KEYS: dict = {
 }
 
 #: The keys of key_recovery.
-RECOVERED_KEYS: dict = {
+RECOVERED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -425,7 +426,7 @@ REQUESTED_KEYS = {
 }
 
 #: The keys of key_certificate. The action removes ``issuer`` before anything reaches a host.
-CERTIFIED_KEYS: dict = {
+CERTIFIED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -460,7 +461,7 @@ KEYS_OF = {
 }
 
 #: What provisioned_keys takes beside vault, groups, policy and state.
-PROVISIONED_KEYS: dict = {
+PROVISIONED_KEYS: ArgumentSpec = {
     **ARCHIVED_KEYS,
     **{
         name: {**options["keys"], "required": False, "default": []}
@@ -472,13 +473,13 @@ PROVISIONED_KEYS: dict = {
 del PROVISIONED_KEYS["keys"]
 
 #: In place of those lists. The controller makes them of it, so a host gets neither ``keys`` nor ``issuer``.
-DECLARED_KEYS: dict = {
+DECLARED_KEYS: ArgumentSpec = {
     "keys": {"type": "list", "elements": "dict", "no_log": True},
     "issuer": {"type": "dict", "no_log": True},
     "notifies": {"type": "bool", "default": False},
 }
 
 
-def list_vaults(spec: dict) -> list[str]:
+def list_vaults(spec: ArgumentSpec) -> list[str]:
     """The options that name a vault, in their order: the controller takes them out before anything reaches a host."""
     return [name for name, option in spec.items() if option.get("options") == VAULT["vault"]["options"]]

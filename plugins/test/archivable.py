@@ -39,7 +39,7 @@ _value:
   type: bool
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from ansible.errors import AnsibleFilterError
 
@@ -74,6 +74,6 @@ def archivable(value: object) -> bool:
 class TestModule:
     """The tests of this file."""
 
-    def tests(self) -> dict:
+    def tests(self) -> dict[str, Callable[..., object]]:
         """Name to function."""
         return {"archivable": archivable}

@@ -25,6 +25,7 @@ import pwd
 import stat
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, file_owners, safe_directories
@@ -201,7 +202,17 @@ def check_target(path: str, owner: str | None = None, group: str | None = None) 
         raise safe_directories.explain_denied(path)
 
 
-def choose_next_protection(existing: ExistingFile, mode: int | None, owner: str | None, group: str | None) -> dict:
+class Protection(TypedDict):
+    """The keyword arguments that set a file's mode, owner and group."""
+
+    mode: int
+    owner: str | None
+    group: str | None
+
+
+def choose_next_protection(
+    existing: ExistingFile, mode: int | None, owner: str | None, group: str | None
+) -> Protection:
     """Mode, owner and group of the file that takes this one's place: as named, and where not, as they are.
 
     Only root can give a file to another user, and others only to their own groups. A group that gets the file because
@@ -324,7 +335,7 @@ def _check_unchanged(folder: int, name: str, path: str, seen: ExistingFile | Non
         raise FileError(f"{path}: another process changed it meanwhile; run again")
 
 
-def _read_state(file: ExistingFile | None) -> tuple | None:
+def _read_state(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:
     """What must be as it was seen. The protection too: what replaces the file has been given the one that was seen."""
     return None if file is None else (hashlib.sha256(file.content).digest(), file.mode, file.uid, file.gid)
 

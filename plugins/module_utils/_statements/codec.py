@@ -160,7 +160,11 @@ def _make_codec(hint: Any, version: int) -> Codec:
         return _make_list_codec(_make_codec(get_args(hint)[0], version))
     if is_dataclass(hint):
         return _make_object_codec(hint, version)
-    return Codec(str, canonical.decode, canonical.encode) if hint is bytes else Codec(hint, _keep, _keep)
+    if hint is bytes:
+        return Codec(str, canonical.decode, canonical.encode)
+    # The items of a ``list[...]`` or ``dict[...]`` are stored as they are, and are not validated.
+    json_type = get_origin(hint) or hint
+    return Codec(json_type, _keep, _keep)
 
 
 #: The codec of an annotation in one version of a format.

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
     Digest,
@@ -30,10 +31,10 @@ class Destruction(Statement):
     reason: str
     created: Time
     log_head: Head
-    keys: list
-    copies: list
+    keys: list[Any]
+    copies: list[Any]
     not_covered: str
-    remaining: tuple[dict, ...] = since(2, ())
+    remaining: tuple[dict[str, Any], ...] = since(2, ())
     note: str = since(2, "")
 
 
@@ -44,8 +45,8 @@ class UsedKey:
     key_id: Digest
     record: int
     group: str
-    agents: list
-    agent_ids: list
+    agents: list[Any]
+    agent_ids: list[Any]
 
 
 @dataclass(frozen=True)
@@ -79,8 +80,8 @@ class RecoveredData(Statement):
     created: Time
     keys: tuple[UsedKey, ...]
     missing: tuple[MissingKey, ...]
-    sources: list
-    failures: list
+    sources: list[Any]
+    failures: list[Any]
     failed: int
     outputs: ChecksumList
     inputs: ChecksumList

@@ -2,51 +2,68 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Several steps of the single modules in one process. Each works as it does alone; the first that fails is the last."""
+"""The host side of provisioned_keys: run steps of several modules in one process.
+
+Each step works exactly as it does in its own module. The batch stops at the first step that fails.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
+    BATCH,
+    BatchReply,
+    ModuleReply,
+    ModuleStep,
+    Options,
+)
 
 
-def run(task: HostTask) -> FlowResult:
-    """Run the steps of the relay.
-
-    Relay in: ``{"steps": [{"module", "step", "relay", "predict"}]}``; ``predict`` runs a step in check mode.
-    Relay out: ``{"replies": [...]}``, in the same order: what each module returned, its relay included.
-    """
-    replies: list[dict] = []
-    for step in task.relay["steps"]:
-        replies.append(_run_step(task, step))
-        if replies[-1].get("failed"):
+def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
+    """Run the steps in the relay, and return their replies."""
+    replies = []
+    changed = False
+    for step in task.read_relay(BATCH)["steps"]:
+        reply = _run_step(task, step)
+        replies.append(reply)
+        if reply.get("failed"):
             break
-    changed = any(reply["changed"] for reply, step in zip(replies, task.relay["steps"]) if not step["predict"])
-    return FlowResult(changed, [], relay={"replies": replies})
+        if reply["changed"] and not step["predict"]:
+            changed = True
+    return FlowResult(changed, [], relay=BatchReply(replies=replies))
 
 
-def _run_step(task: HostTask, step: dict) -> dict:
+def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
     module = step["module"]
-    params = {**task.params, "keys": task.params[KEYS_OF[module]], "changed_keys": [], "notified": []}
-    part = replace(
-        task, params=params, check_mode=task.check_mode or step["predict"], step=step["step"], relay=step["relay"]
-    )
+    params = dict(task.params)
+    params["keys"] = params[KEYS_OF[module]]
+    # key_services has these options, too.
+    params["changed_keys"] = []
+    params["notified"] = []
+    module_task = HostTask(params, task.check_mode or step["predict"], step["step"], step["relay"])
     try:
-        result = _load_flow(module)(part)
+        result = _load_flow(module)(module_task)
     except KeyopsError as error:
-        return {"failed": True, "changed": False, "msg": str(error), "error_class": type(error).__name__}
-    shown = {"diff": result.diff} if result.diff else {}
-    noted = {"warnings": result.warnings} if result.warnings else {}
-    returned = {"changed": result.changed, "results": result.results, "relay": result.relay}
-    return {**result.extra, **shown, **noted, **returned}
+        return ModuleReply(failed=True, changed=False, msg=str(error), error_class=type(error).__name__)
+
+    reply = cast(ModuleReply, dict(result.extra))
+    if result.diff:
+        reply["diff"] = result.diff
+    if result.warnings:
+        reply["warnings"] = result.warnings
+    reply["changed"] = result.changed
+    reply["results"] = result.results
+    reply["relay"] = result.relay
+    return reply
 
 
-def _load_flow(module: str) -> Callable[[HostTask], FlowResult]:
-    # Not at the top: a call loads only the flows of its steps.
+def _load_flow(module: str) -> Callable[[HostTask[Any]], AnyFlowResult]:
+    # Imported here, so that a call loads only the flows of its steps.
     if module == "private_key":
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
 

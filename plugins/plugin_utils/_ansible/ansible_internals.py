@@ -34,6 +34,7 @@ from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
@@ -59,7 +60,7 @@ class ModuleRunner(ActionBase):
                 return {_UNEVALUATED: failure[1]}
             raise
 
-    def run_module(self, name: str, options: dict, task_vars: dict) -> dict:
+    def run_module(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
         """The result of the module ``name`` on the task's host."""
         filtered: list[list[str]] = []
         self._filtered = filtered
@@ -72,7 +73,7 @@ class ModuleRunner(ActionBase):
         warnings = [*map(_read_text, result.pop("warnings", None) or []), *filtered[-1]]
         return {**result, **({"warnings": warnings} if warnings else {})}
 
-    def forget_secrets(self, options: dict) -> None:
+    def forget_secrets(self, options: dict[str, Any]) -> None:
         """Mask the secrets among the options of a module, in place: it has them."""
         raise NotImplementedError
 
@@ -81,7 +82,7 @@ class ModuleRunner(ActionBase):
         self._filtered.append(warnings)
         return super()._parse_returned_data(harmless, *more, **named)
 
-    def _configure_module(self, module_name: str, module_args: dict, task_vars: dict) -> Any:
+    def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:
         with _garbage_kept():
             built = super()._configure_module(module_name, module_args, task_vars)
         self.forget_secrets(module_args)
@@ -114,7 +115,7 @@ def _read_text(warning: Any) -> str:
     return str(event.msg if event else warning)
 
 
-def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator[tuple[str, dict, set[str]]]:
+def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator[tuple[str, dict[str, Any], set[str]]]:
     """Each host, its variables as written, and the names of those that do not come from play, role or task."""
     hostvars = task_vars["hostvars"]
     own = hostvars.raw_get(task_vars["inventory_hostname"])
@@ -154,7 +155,7 @@ def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:
         return None
 
 
-def take_ended_task(result: Any) -> tuple[Any, Mapping, Mapping]:
+def take_ended_task(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, Any]]:
     """The task, its fields and its result, from what a callback gets."""
     if hasattr(result, "task_fields"):
         return result.task, result.task_fields, result.result

@@ -79,7 +79,7 @@ class ControllerTask(Generic[OptionsT_co]):
         Raises:
             HostFailed: The module failed on the host.
         """
-        return self.send(getattr(step, "name", step), relay, predicting, **option_overrides)
+        return self.send(step.name, relay, predicting, **option_overrides)
 
     @property
     def log(self) -> TaskLog:

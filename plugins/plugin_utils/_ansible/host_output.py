@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 
 #: Warnings of one task, and characters of one text.
 _MOST, _LONGEST = 100, 20_000
@@ -27,7 +28,7 @@ _LINE_ENDS = re.compile("[\r\n]+")
 _WITH_LINES = ("exception", "module_stdout", "module_stderr")
 
 
-def remove_orders(output: Mapping[str, Any]) -> tuple[dict, list[str]]:
+def remove_orders(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
     """The output of a command on the host (``stdout``, ``stderr``, ...), as Ansible may read it, and its warnings."""
     stdout, stderr = (_make_plain(str(output.get(name, ""))) for name in ("stdout", "stderr"))
     result, after = _read_first_object(stdout)
@@ -44,7 +45,7 @@ def _make_plain(text: str) -> str:
     return text if text.replace("\n", "").isprintable() else "\n".join(_clean_list(text))
 
 
-def _read_first_object(text: str) -> tuple[dict | None, str]:
+def _read_first_object(text: str) -> tuple[dict[str, Any] | None, str]:
     """The result and what comes after it; no result where Ansible would find none either."""
     place = 0
     for line in text.split("\n"):
@@ -58,7 +59,7 @@ def _read_first_object(text: str) -> tuple[dict | None, str]:
     return None, text
 
 
-def _make_harmless(result: dict) -> dict:
+def _make_harmless(result: TaskResult) -> dict[str, Any]:
     return _clean_members({name: value for name, value in result.items() if not _is_acted_on(name.lstrip("_"))})
 
 
@@ -66,7 +67,7 @@ def _is_acted_on(name: str) -> bool:
     return name.startswith("ansible_") or name in ("add_host", "add_group")
 
 
-def _clean_members(result: dict) -> dict:
+def _clean_members(result: TaskResult) -> dict[str, Any]:
     """The result, with plain texts in all members that Ansible shows by itself. A host deprecates nothing."""
     plain = {name: value for name, value in result.items() if name != "deprecations"}
     if "warnings" in plain:
@@ -98,6 +99,6 @@ def _trace(value: Any) -> str:
     return str(_clean_event(value).get("formatted_traceback") or "") if isinstance(value, dict) else str(value)
 
 
-def _clean_event(sent: Any) -> dict:
+def _clean_event(sent: Any) -> dict[str, Any]:
     event = sent.get("event") if isinstance(sent, dict) else None
     return event if isinstance(event, dict) else {}

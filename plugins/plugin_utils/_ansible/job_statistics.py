@@ -16,6 +16,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Any
 
 FORMAT = "keyops-job-statistics/1"
 ARCHIVE = "keyops.lifecycle.key_archive"
@@ -37,9 +38,9 @@ class Statistics:
 
     keys: dict[str, int] | None = None
     hosts: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("failed", "unreachable"), 0))
-    log: dict | None = None
+    log: dict[str, Any] | None = None
 
-    def take(self, action: str, result: Mapping, options: Mapping, check_mode: bool) -> bool:
+    def take(self, action: str, result: Mapping[str, Any], options: Mapping[str, Any], check_mode: bool) -> bool:
         """Count the result of a task that ended, one of a loop too; returns whether there was anything to count."""
         if action not in (ARCHIVE, PROVISION, LOG):
             return False
@@ -66,7 +67,7 @@ class Statistics:
         self.keys = self.keys or dict.fromkeys(("archived", "present", "refused", "pending"), 0)
         self.keys[fate] += keys
 
-    def _take_log(self, result: Mapping) -> None:
+    def _take_log(self, result: Mapping[str, Any]) -> None:
         problems = result.get("problems")
         head = result.get("head")
         if not isinstance(problems, list) or not isinstance(head, Mapping):
@@ -87,7 +88,7 @@ class Statistics:
         os.replace(between, path)
 
 
-def _classify(row: Mapping, check_mode: bool) -> str:
+def _classify(row: Mapping[str, Any], check_mode: bool) -> str:
     """What became of one key."""
     state = row.get("state")
     changed = bool(row.get("changed"))

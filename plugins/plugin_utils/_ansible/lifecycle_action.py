@@ -24,7 +24,7 @@ import contextlib
 import getpass
 import json
 import socket
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, ClassVar, Protocol
 
@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
@@ -49,7 +50,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     require_evaluated,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    HostFailed,
+    HostReply,
+    SendStep,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (
@@ -62,7 +68,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 class Guard(Protocol):
     """The interface of ``_archive.vault_guard.VaultGuard``."""
 
-    def __init__(self, call: Callable[..., HostReply], host: str, inventory: Sequence[str]) -> None:
+    def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
         """Wrap the calls to one host."""
 
     def require_no_receipts(self, path: str) -> None:
@@ -71,7 +77,7 @@ class Guard(Protocol):
     def watch(self, vault: Vault) -> Mapping[str, str]:
         """Check this vault on the next call, and return the keys that it expects on the host."""
 
-    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
         """Run a step on the host."""
 
 
@@ -83,7 +89,7 @@ class LifecycleAction(ModuleRunner):
     _supports_check_mode = True
     _supports_async = False
     #: Options of the module as the user sees them (``vault`` among them where it has one).
-    argument_spec: ClassVar[dict] = {}
+    argument_spec: ClassVar[dict[str, Any]] = {}
     #: Without a vault the module cannot do its job.
     vault_required = False
     #: The vault is opened for reading, whatever the task does.
@@ -102,9 +108,9 @@ class LifecycleAction(ModuleRunner):
     recorded: ClassVar[tuple[str, ...]] = ()
 
     #: The play's variables, as Ansible has them.
-    _variables: dict
+    _variables: dict[str, Any]
     #: The options as the task has them; the task itself keeps a masked copy.
-    _user_options: dict
+    _user_options: dict[str, Any]
     #: About options that may not mean what was typed, and a vault that was created.
     _option_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
@@ -112,11 +118,11 @@ class LifecycleAction(ModuleRunner):
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 
     @staticmethod
-    def process(task: ControllerTask) -> dict:
+    def process(task: ControllerTask[Any]) -> TaskResult:
         """``run`` of the module's entry file. Modules that do all their work on the host need none."""
         return dict(task.send(None).raw)
 
-    def run(self, tmp: Any = None, task_vars: dict | None = None) -> dict:
+    def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Run the task; the module's docstring lists what happens here."""
         self._variables = task_vars or {}
         self._user_options = self._take_options()
@@ -127,13 +133,21 @@ class LifecycleAction(ModuleRunner):
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()
-                return self._finish(self.process(self._make_controller_task(vaults)))
+                return self._finish(self._run_entry_file(self._make_controller_task(vaults)))
         except HostFailed as error:
             return self._finish(self._explain(error.result))
         except KeyopsError as error:
             return self._finish(self._explain({"failed": True, "msg": str(error), "error_class": type(error).__name__}))
 
-    def _explain(self, failure: dict) -> dict:
+    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        """Run ``process``. An action that needs the play's variables overrides this."""
+        return self.process(task)
+
+    def _may_create_vault(self) -> bool:
+        """Return ``may_make_vault``. An action for which it depends on the options overrides this."""
+        return self.may_make_vault
+
+    def _explain(self, failure: TaskResult) -> TaskResult:
         """A failed result with what the host had changed by then.
 
         It has a warning for each mistyped variable: what it was to set is missing, and may be why.
@@ -147,7 +161,7 @@ class LifecycleAction(ModuleRunner):
         mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
         return {**failure, "warnings": [*(failure.get("warnings") or []), *mistyped]} if mistyped else failure
 
-    def _take_options(self) -> dict:
+    def _take_options(self) -> dict[str, Any]:
         """The options, of which the task keeps only a masked copy."""
         # A task that is tried again (``until``) has a new action each time, so the task itself remembers them. Nothing
         # but its fields leaves this process.
@@ -159,11 +173,11 @@ class LifecycleAction(ModuleRunner):
             self._task._keyops_options = (masked, options)
         return options
 
-    def _mask(self, options: dict) -> dict:
+    def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """A copy of the options without secrets."""
         return _masking.mask(self.argument_spec, options)
 
-    def _make_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask:
+    def _make_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
         """What the process gets; its vaults are closed with ``open_vaults``."""
         params = self._validate_options()
         vault_options = {name: params.pop(name, None) for name in _options.list_vaults(self.argument_spec)}
@@ -171,12 +185,12 @@ class LifecycleAction(ModuleRunner):
         host = str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost"))
         inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
 
-        def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+        def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
             with self._check_mode(predicting):
                 return self._call_host({**params, **changed, "policy": None}, step, relay)
 
         guard = self.vault_guard(call, host, inventory) if self.vault_guard and vault_options["vault"] else None
-        new_path = find_path_to_create(vault_options.get("vault") or {}) if self.may_make_vault else None
+        new_path = find_path_to_create(vault_options.get("vault") or {}) if self._may_create_vault() else None
         if guard and new_path:
             guard.require_no_receipts(new_path)
         vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
@@ -220,7 +234,7 @@ class LifecycleAction(ModuleRunner):
         finally:
             self._task.check_mode = before
 
-    def _call_host(self, params: dict, step: str | None, relay: object) -> HostReply:
+    def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         arguments = _pick_for_host(self.argument_spec, params)
         if step is not None:
             arguments["step"] = step
@@ -245,7 +259,7 @@ class LifecycleAction(ModuleRunner):
             self._host_changes = {**self._host_changes, **changes}
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
-    def forget_secrets(self, options: dict) -> None:
+    def forget_secrets(self, options: dict[str, Any]) -> None:
         """Mask the secrets among the options of a module, in place: the module has them by now."""
         own = {name: value for name, value in options.items() if name in self.argument_spec}
         options.update(_masking.mask(self.argument_spec, own))
@@ -271,14 +285,14 @@ class LifecycleAction(ModuleRunner):
                 "docker or podman), with sudo or doas"
             )
 
-    def _validate_options(self) -> dict:
+    def _validate_options(self) -> dict[str, Any]:
         params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and is_loaded(self._task, "policy", self._variables):
             raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
         return params
 
-    def _open(self, open_vaults: contextlib.ExitStack, name: str, options: dict | None) -> Any:
+    def _open(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:
         """The vault of one option, which is closed with ``open_vaults``; None without one."""
         _mistaken_secrets.refuse_in_header(f"{name}.token", (options or {}).get("token"))
         with naming_option(name):
@@ -288,7 +302,7 @@ class LifecycleAction(ModuleRunner):
             self._vaults = [*self._vaults, vault]
         return vault
 
-    def _open_vault(self, _name: str, options: dict | None) -> Any:
+    def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Any:
         if options is None:
             if self.vault_required:
                 raise OptionError(
@@ -296,10 +310,10 @@ class LifecycleAction(ModuleRunner):
                 )
             return None
         check_mode = bool(self._task.check_mode)
-        make = self.may_make_vault or (self.presumes_vault and check_mode)
+        make = self._may_create_vault() or (self.presumes_vault and check_mode)
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
-    def _record(self, result: dict) -> dict:
+    def _record(self, result: TaskResult) -> TaskResult:
         # Not at the top: few modules record anything.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
 
@@ -310,7 +324,7 @@ class LifecycleAction(ModuleRunner):
         warnings = [*(result.get("warnings") or []), *warnings]
         return {**result, **({"id_file": path} if path else {}), **({"warnings": warnings} if warnings else {})}
 
-    def _finish(self, result: dict) -> dict:
+    def _finish(self, result: TaskResult) -> TaskResult:
         """The result without internal members, with masked options."""
         result = self._record(result) if self.recorded else result
         internal = {"relay", "digest"}.difference(self.recorded)
@@ -324,7 +338,7 @@ class LifecycleAction(ModuleRunner):
         return result
 
 
-def _log_signing_key(vaults: Mapping[str, dict | None]) -> Any:
+def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
     """The key that signs events: that of the first vault whose options name one."""
     for name, options in vaults.items():
         path = (options or {}).get("log_signing_key")
@@ -336,10 +350,10 @@ def _log_signing_key(vaults: Mapping[str, dict | None]) -> Any:
     return None
 
 
-def _pick_for_host(spec: dict, options: dict) -> dict:
+def _pick_for_host(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
     """The options that a host gets: none that is left out, and no ``no_log`` dictionary, such as an issuer."""
 
-    def pick(option: dict, value: Any) -> Any:
+    def pick(option: ArgumentSpec, value: Any) -> Any:
         if "options" not in option:
             return value
         if isinstance(value, dict):

@@ -23,13 +23,14 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 
 _ID = "spool_id"
 _ID_FORM = re.compile("[0-9a-f]{32}")
 _NOT_THERE = "its spooled rows were read before, or belong to another run; run private_key_info again"
 
 
-def store(result: Mapping[str, Any], names: Collection[str]) -> dict:
+def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
     """The result with an ID in place of the named members.
 
     Raises:

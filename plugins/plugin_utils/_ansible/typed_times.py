@@ -85,7 +85,7 @@ def read_moment(text: str, name: str) -> str:
     return times.write_time(read)
 
 
-def read_leases(data: Mapping, name: str, warn: Warn) -> dict[str, Any]:
+def read_leases(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
     """The settings of a vault server, whose periods (``token_ttl``) know s, m, h and d alone."""
     return {
         member: _read_lease(value, f"{name}.{member}", warn)

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_times
 
 _LINE_ENDS = "\r\n"
@@ -56,7 +57,7 @@ _FREE = ("reason", "title", "public_key", "src", "files", "places")
 _NEVER_EMPTY = ("ca_cert", "log_signing_key")
 
 
-def read_list(option: dict, value: Any, name: str, _warn: typed_times.Warn) -> Any:
+def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Warn) -> Any:
     """A list; what stands alone is its only item, and a text has its items between commas."""
     if isinstance(value, (list, tuple)):
         return list(value)
@@ -70,7 +71,7 @@ def read_list(option: dict, value: Any, name: str, _warn: typed_times.Warn) -> A
     return [value] if pem.looks_like_pem(value) else [item.strip() for item in value.split(",")]
 
 
-def read_single(option: dict, value: Any, name: str, warn: typed_times.Warn) -> Any:
+def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.Warn) -> Any:
     """One value of any type but a list."""
     kind = option.get("type", "str")
     last = re.sub(r".*\.|\[\d+\]$", "", name)
@@ -96,13 +97,13 @@ def _is_dictionary(value: Any) -> bool:
     return isinstance(value, Mapping) or (isinstance(value, str) and ("=" in value or value.lstrip()[:1] == "{"))
 
 
-def _find_first_member(option: dict) -> str:
+def _find_first_member(option: ArgumentSpec) -> str:
     """The member that such a dictionary is mostly about."""
     members = option.get("options") or {"name": {}}
     return next((name for name, member in members.items() if member.get("required")), next(iter(members)))
 
 
-def _read_choice(option: dict, value: Any, name: str, last: str) -> Any:
+def _read_choice(option: ArgumentSpec, value: Any, name: str, last: str) -> Any:
     choices = {_fold(choice): choice for choice in option["choices"]}
     word = _fold(str(value))
     meant = choices.get(word) or choices.get(_fold(_SYNONYMS.get(last, {}).get(word, "")))

@@ -6,15 +6,18 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
 
-def read(spec: dict, given: dict) -> tuple[dict, list[str]]:
+def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
     """The options with their defaults, and warnings about those that may not mean what was typed.
 
     Raises:

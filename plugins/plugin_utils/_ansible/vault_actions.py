@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import os
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -19,7 +20,7 @@ class VaultServerAction(LifecycleAction):
 
     _requires_connection = False
 
-    def _open_vault(self, _name: str, options: dict | None) -> Server:
+    def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Server:
         if not options or options.get("backend") != "openbao":
             raise OptionError(
                 "vault.backend: this module requires a vault server; set vault: {backend: openbao, url: ...}"

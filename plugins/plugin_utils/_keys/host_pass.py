@@ -2,117 +2,157 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The calls of one pass over a host. Every call that may change the host also looks at what the next modules need.
+"""Batch the host calls of provisioned_keys.
 
-So each module plans from a fresh look without a call of its own, and calls the host only to apply a change.
+Every call that may change the host also inspects it for the modules that run next. Each module therefore plans from
+current facts without a call of its own, and calls the host only to apply a change.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    csr,
+    key_archive,
+    key_certificate,
+    key_services,
+    private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
+    BATCH,
+    BatchReply,
+    BatchRequest,
+    ItemsByModule,
+    ModuleReply,
+    ModuleStep,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
     HostFailed,
     HostReply,
+    SendStep,
     add_warnings,
 )
 
-#: The step with which each module looks at the host, and whether that is a prediction.
-_LOOKS = {
-    "key_archive": ("facts", False),
-    "csr": (None, True),
-    "key_certificate": ("look", False),
-    "key_services": (None, True),
+#: By module, the step that inspects the host, and whether that step must run in check mode.
+_INSPECTIONS = {
+    "key_archive": (key_archive.FACTS.name, False),
+    "csr": (csr.WRITE.name, True),
+    "key_certificate": (key_certificate.LOOK.name, False),
+    "key_services": (key_services.UPDATE.name, True),
 }
-#: The looks that follow a step. The steps that are not listed change nothing that a look shows.
-_LOOKS_AFTER: dict[tuple[str, str | None], Sequence[str]] = {
-    ("private_key", None): tuple(_LOOKS),
-    ("private_key", "confirmed"): tuple(_LOOKS),
-    ("key_archive", "facts"): ("csr", "key_certificate", "key_services"),
-    ("csr", None): ("key_certificate",),
-    ("csr", "ask"): ("key_certificate",),
-    ("key_certificate", "write"): ("key_archive",),
+#: By module and step, the modules whose inspections follow it. Other steps change nothing that an inspection reports.
+_INSPECTIONS_AFTER: dict[tuple[str, str | None], Sequence[str]] = {
+    ("private_key", private_key.PROVISION.name): tuple(_INSPECTIONS),
+    ("private_key", private_key.CONFIRMED.name): tuple(_INSPECTIONS),
+    ("key_archive", key_archive.FACTS.name): ("csr", "key_certificate", "key_services"),
+    ("csr", csr.WRITE.name): ("key_certificate",),
+    ("csr", csr.ASK.name): ("key_certificate",),
+    ("key_certificate", key_certificate.WRITE.name): ("key_archive",),
 }
 
 
 class HostPass:
-    """One host during one task.
+    """The calls to one host during one task.
 
     Attributes:
-        items: by module, its option ``keys``.
-        stored: by key ID, the sealed keys that this pass has stored in the vault.
+        items: By module, its option ``keys``.
+        stored: By key ID, the digests of the sealed keys that this pass has stored in the vault.
     """
 
-    def __init__(self, call: Callable[..., HostReply], items: Mapping[str, list], belongs: Sequence[str]) -> None:
-        """``belongs`` has the paths at which the vault expects an archived key."""
+    def __init__(self, send: SendStep, items: ItemsByModule, expected_locations: list[str]) -> None:
+        """Start a pass; ``expected_locations`` are the key locations at which the vault expects an archived key."""
         self.items = dict(items)
         self.stored: dict[str, str] = {}
-        self._call = call
-        self._belongs = belongs
-        self._seen: dict[str, HostReply] = {}
-        self._receipts: list[dict] = []
+        self._send = send
+        self._expected_locations = expected_locations
+        self._inspections: dict[str, AnyHostReply] = {}
+        self._pending_receipts: list[ModuleStep] = []
 
-    def bind(self, module: str) -> Callable[..., HostReply]:
-        """``ControllerTask.call`` for this module."""
-        return partial(self._apply, module)
+    def bind(self, module: str) -> SendStep:
+        """Return the transport for this module's entry file."""
+        return partial(self._run_step, module)
 
-    def take_look(self, module: str) -> HostReply | None:
-        """The latest look for this module. A look that failed is None: the module then calls the host itself."""
-        return self._seen.pop(module, None)
+    def take_inspection(self, module: str) -> AnyHostReply | None:
+        """Remove and return the latest inspection for a module. Without one, the module calls the host itself."""
+        return self._inspections.pop(module, None)
 
-    def leave_out(self, keys: Mapping[str, str], modules: Sequence[str]) -> None:
-        """From now on these modules do not get these keys."""
+    def exclude_keys(self, keys: Mapping[str, str], modules: Sequence[str]) -> None:
+        """Remove the items with these key locations from the later steps of these modules."""
         for module in modules:
             self.items[module] = [item for item in self.items[module] if item["key"] not in keys]
-        self._seen.clear()
+        self._inspections.clear()
 
     def finish(self) -> None:
         """Deliver the receipts that no other call has carried."""
-        if self._receipts:
-            self._send([], {})
+        if self._pending_receipts:
+            self._send_batch([], {})
 
-    def _apply(
-        self, module: str, step: str | None, relay: Any = None, predicting: bool = False, keys: list | None = None
-    ) -> HostReply:
-        asked = {"module": module, "step": step, "relay": relay, "predict": predicting}
-        if step == "receipt":  # it needs no reply, so the next call carries it
-            self._receipts.append(asked)
-            self.stored.update((receipt["key_id"], receipt["sealed_key"]) for receipt in relay["receipts"])
+    def _run_step(
+        self, module: str, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
+    ) -> AnyHostReply:
+        requested = ModuleStep(module=module, step=step, relay=relay, predict=predicting)
+        if step == key_archive.RECEIPT.name:
+            self._defer_receipts(requested, relay)
             return HostReply(True, [], None, {})
-        later = [name for name in _LOOKS_AFTER.get((module, step), ()) if self.items[name]]
-        items = {**{name: self.items[name] for name in (module, *later)}, **({} if keys is None else {module: keys})}
-        for name in later:
-            self._seen.pop(name, None)
-        reply, *looks = self._send([asked, *map(self._make_look, later)], items)
-        self._seen.update(zip(later, looks))
+
+        steps = [requested]
+        items = {module: option_overrides.get("keys", self.items[module])}
+        inspecting = [name for name in _INSPECTIONS_AFTER.get((module, step), ()) if self.items[name]]
+        for name in inspecting:
+            self._inspections.pop(name, None)
+            steps.append(self._build_inspection(name))
+            items[name] = self.items[name]
+
+        reply, *inspections = self._send_batch(steps, items)
+        self._inspections.update(zip(inspecting, inspections))
         return reply
 
-    def _make_look(self, module: str) -> dict:
-        step, predicts = _LOOKS[module]
-        relay = {"belongs": self._belongs} if module == "key_archive" else None
-        return {"module": module, "step": step, "relay": relay, "predict": predicts}
+    def _defer_receipts(self, step: ModuleStep, request: key_archive.ReceiptRequest) -> None:
+        """Queue receipts for the next call, since they need no reply."""
+        self._pending_receipts.append(step)
+        for receipt in request["receipts"]:
+            self.stored[receipt["key_id"]] = receipt["sealed_key"]
 
-    def _send(self, steps: list[dict], items: Mapping[str, list]) -> list[HostReply]:
-        """The replies to these steps, up to a look that failed. Only their keys travel, since they have passphrases."""
-        receipts = self._receipts
-        self._receipts = []
+    def _build_inspection(self, module: str) -> ModuleStep:
+        step, predicts = _INSPECTIONS[module]
+        relay = None
+        if module == "key_archive":
+            relay = key_archive.FactsRequest(belongs=self._expected_locations)
+        return ModuleStep(module=module, step=step, relay=relay, predict=predicts)
+
+    def _send_batch(self, steps: list[ModuleStep], items: ItemsByModule) -> list[AnyHostReply]:
+        """Run the pending receipts and these steps, and return the steps' replies up to a failed inspection.
+
+        Only the items of these steps are sent, because items contain passphrases.
+
+        Raises:
+            HostFailed: A receipt or the first step failed.
+        """
+        receipts = self._pending_receipts
+        self._pending_receipts = []
         options = {option: items.get(module, []) for module, option in KEYS_OF.items()}
-        whole = self._call("steps", {"steps": [*receipts, *steps]}, **options)
-        answers = whole.relay["replies"]
+        request = BatchRequest(steps=receipts + steps)
+        batch: HostReply[BatchReply, None] = self._send(BATCH.name, request, False, **options)
+
+        answers = batch.relay["replies"]
         for answer in answers[: len(receipts) + 1]:
             if answer.get("failed"):
-                raise HostFailed(answer)
-        warnings = whole.raw.get("warnings") or ()
-        return [
-            _read_reply(answer, warnings if number == 0 else ())
-            for number, answer in enumerate(answers[len(receipts) :])
-            if not answer.get("failed")
-        ]
+                raise HostFailed(dict(answer))
+
+        replies = []
+        warnings = batch.warnings
+        for answer in answers[len(receipts) :]:
+            if not answer.get("failed"):
+                replies.append(_convert_reply(answer, warnings))
+            warnings = []  # the batch's own warnings are reported once
+        return replies
 
 
-def _read_reply(answer: Mapping, warnings: Sequence[str]) -> HostReply:
-    raw = add_warnings({name: value for name, value in answer.items() if name != "relay"}, warnings)
-    return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], raw)
+def _convert_reply(answer: ModuleReply, warnings: Sequence[str]) -> AnyHostReply:
+    returned = {name: value for name, value in answer.items() if name != "relay"}
+    return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], add_warnings(returned, warnings))

@@ -18,6 +18,8 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
@@ -61,7 +63,7 @@ class Mistake:
     hosts: list[str]
 
 
-def run(task: ControllerTask, hosts: Sequence[Host]) -> dict:
+def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
     """The result of inventory_check.
 
     Raises:

@@ -2,25 +2,30 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of provisioned_keys: one pass that looks, plans and applies.
+"""The controller side of provisioned_keys: generate, archive and certify a host's keys in one pass.
 
-1. Generate the missing keys. The same call looks at archives, CSRs, certificates and services (host_pass.py).
+1. Generate the missing keys. The same call inspects archives, CSRs, certificates and services (host_pass.py).
 2. Archive the nonsigning keys.
-3. Write the CSRs; that of a nonsigning key only after its archive.
+3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
 4. Have the certificates issued, validate them, and install them.
 5. Add the new certificates to the archive records.
 
-Each step is its module's own entry file, with all its checks. It plans from the latest look, and calls the host only if
-there is something to apply: a host that has everything is called once, and a new host four times.
+Each step runs its module's own entry file, with all its checks. It plans from the latest inspection, and calls the host
+only if there is something to apply: a host that has everything is called once, and a new host four times.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import UpdateReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule, Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places
@@ -32,83 +37,116 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     private_key,
 )
 
-_SKIPPED = {"changed": False, "skipped": True}
+_SKIPPED: TaskResult = {"changed": False, "skipped": True}
 
 
-def run(task: ControllerTask) -> dict:
-    """The whole process; returns the task's result.
+def run(task: ControllerTask[Options]) -> TaskResult:
+    """Generate, archive and certify the task's keys, and return the combined result of the modules.
 
     Raises:
-        HostFailed: with what was done before. After a lost key or a refused certificate, the other keys are done first.
+        HostFailed: A step failed; the result includes the earlier steps. After a lost key or a refused certificate,
+            the other keys are finished first.
     """
-    archived = [item["key"] for item in task.params["archive"]]
-    if archived and task.vault is None:
-        raise OptionError(
-            "vault: is required, because there are keys to archive; for the embedded vault, set vault: {backend: "
-            "sqlite, path: /path/to/vault.db} (keyops_vault in the roles)"
-        )
-    if archived:
-        key_archive.record_absent_agents(task)
-        key_archive.read_groups(task.params)  # no key is made that nobody could archive
+    keys_to_archive = [item["key"] for item in task.params["archive"]]
+    if keys_to_archive:
+        _prepare_archiving(task)
     if task.expected is None:
-        task = replace(task, expected={} if task.vault is None else places.find_expected(task.vault, task.host))
-    belongs = sorted(lost_keys.find_belonging(task.vault, task.host, archived, task.expected).named)
-    host = HostPass(task.send, {module: task.params[option] for module, option in KEYS_OF.items()}, belongs)
-    done: dict[str, dict] = {}
-    _run_steps(task, host, done)
-    if undelivered := _catch(host.finish):
-        done["archived"] = {**done["archived"], **undelivered, "changed": True}
-    result = _combine(done)
-    if "certified" in done:
-        look = host.take_look("key_services")
-        is_current = look is not None and look.relay["current"]
-        will_change = result["changed"] or "waiting" in done["certified"]
-        result["services_outdated"] = bool(task.params["serve"]) and (will_change or not is_current)
+        expected = {} if task.vault is None else places.find_expected(task.vault, task.host)
+        task = replace(task, expected=expected)
+    belonging = lost_keys.find_belonging(task.vault, task.host, keys_to_archive, task.expected)
+    host = HostPass(task.send, _list_items_by_module(task.params), sorted(belonging.named))
+
+    step_results: dict[str, TaskResult] = {}
+    _run_steps(task, host, step_results)
+    receipt_failure = _capture_failure(host.finish)
+    if receipt_failure:
+        step_results["archived"] = {**step_results["archived"], **receipt_failure, "changed": True}
+
+    result = _combine_results(step_results)
+    if "certified" in step_results:
+        will_change = result["changed"] or "waiting" in step_results["certified"]
+        result["services_outdated"] = bool(task.params["serve"]) and (will_change or not _are_services_current(host))
     if result.get("failed"):
         raise HostFailed(result)
     return result
 
 
-def _run_steps(task: ControllerTask, host: HostPass, done: dict[str, dict]) -> None:
-    """Add each module's result to ``done``."""
-    done["generated"] = generated = _run_module(task, host, "private_key", private_key.run)  # 1
+def _prepare_archiving(task: ControllerTask[Options]) -> None:
+    """Check the vault and the recovery groups first, so that no key is generated that could not be archived."""
+    if task.vault is None:
+        raise OptionError(
+            "vault: is required, because there are keys to archive; for the embedded vault, set vault: {backend: "
+            "sqlite, path: /path/to/vault.db} (keyops_vault in the roles)"
+        )
+    key_archive.record_absent_agents(task)
+    key_archive.read_groups(task.params)
+
+
+def _list_items_by_module(params: Mapping[str, Any]) -> ItemsByModule:
+    return {module: params[option] for module, option in KEYS_OF.items()}
+
+
+def _are_services_current(host: HostPass) -> bool:
+    inspection = host.take_inspection("key_services")
+    if inspection is None:
+        return False
+    relay: UpdateReply = inspection.relay
+    return relay["current"]
+
+
+def _run_steps(task: ControllerTask[Options], host: HostPass, step_results: dict[str, TaskResult]) -> None:
+    """Run the modules in order until one fails fatally, and add each result to ``step_results``."""
+    generated = _run_module(task, host, "private_key", private_key.run)  # 1
+    step_results["generated"] = generated
     if _is_fatal(generated):
         return
     task = _update_expected(task, generated)
     if "lost_keys" in generated:
-        host.leave_out(generated["lost_keys"], ("csr", "key_certificate"))
+        host.exclude_keys(generated["lost_keys"], ("csr", "key_certificate"))
 
-    done["archived"] = archived = _archive(task, host)  # 2
+    archived = _run_archive(task, host)  # 2
+    step_results["archived"] = archived
     if _is_fatal(archived):
         return
     task = _update_expected(task, archived)
     if "lost_keys" in archived:
-        host.leave_out(archived["lost_keys"], ("key_archive", "csr", "key_certificate"))
+        host.exclude_keys(archived["lost_keys"], ("key_archive", "csr", "key_certificate"))
 
-    done["requested"] = _run_module(task, host, "csr", csr.run, host.take_look("csr"), host.stored)  # 3
-    if _is_fatal(done["requested"]):
+    requested = _run_module(task, host, "csr", csr.run, host.take_inspection("csr"), host.stored)  # 3
+    step_results["requested"] = requested
+    if _is_fatal(requested):
         return
 
-    seen = host.take_look("key_certificate")
-    done["certified"] = certified = _run_module(task, host, "key_certificate", key_certificate.run, seen)  # 4
-    installed = {row["key"] for row in certified.get("results", ()) if row["changed"]}
-    if not task.check_mode and any(item["key"] in installed for item in host.items["key_archive"]):
-        done["archived"] = _merge_archived(archived, _archive(task, host))  # 5
+    inspection = host.take_inspection("key_certificate")
+    certified = _run_module(task, host, "key_certificate", key_certificate.run, inspection)  # 4
+    step_results["certified"] = certified
+
+    newly_certified = {row["key"] for row in certified.get("results", ()) if row["changed"]}
+    if not task.check_mode and any(item["key"] in newly_certified for item in host.items["key_archive"]):
+        step_results["archived"] = _merge_archive_results(archived, _run_archive(task, host))  # 5
 
 
-def _archive(task: ControllerTask, host: HostPass) -> dict:
-    return _run_module(task, host, "key_archive", key_archive.run, host.take_look("key_archive"))
+def _run_archive(task: ControllerTask[Options], host: HostPass) -> TaskResult:
+    return _run_module(task, host, "key_archive", key_archive.run, host.take_inspection("key_archive"))
 
 
-def _run_module(task: ControllerTask, host: HostPass, module: str, entry: Callable[..., dict], *known: object) -> dict:
-    """The module's result, also if it fails; ``known`` is what its entry file need not ask the host."""
+def _run_module(
+    task: ControllerTask[Options], host: HostPass, module: str, entry: Callable[..., TaskResult], *known_facts: object
+) -> TaskResult:
+    """Run a module's entry file and return its result, even if it fails.
+
+    Args:
+        known_facts: Further arguments of the entry file, which save it a call to the host.
+    """
     if not host.items[module]:
         return _SKIPPED
-    params = {**task.params, "keys": host.items[module], "presume_requests": task.check_mode}
-    return _catch(lambda: entry(replace(task, params=params, send=host.bind(module)), *known))
+    params: Any = {**task.params, "keys": host.items[module], "presume_requests": task.check_mode}
+    module_task = replace(task, params=params, send=host.bind(module))
+    return _capture_failure(lambda: entry(module_task, *known_facts))
 
 
-def _catch(work: Callable[[], dict | None]) -> dict:
+def _capture_failure(work: Callable[[], TaskResult | None]) -> TaskResult:
+    """Return the function's result, or a failed result for its error."""
     try:
         return work() or {}
     except HostFailed as error:
@@ -117,47 +155,72 @@ def _catch(work: Callable[[], dict | None]) -> dict:
         return {"changed": False, "failed": True, "msg": str(error), "error_class": type(error).__name__}
 
 
-def _is_fatal(result: Mapping) -> bool:
+def _is_fatal(result: TaskResult) -> bool:
+    """Return whether a step failed for another reason than a lost key, after which the other keys continue."""
     return bool(result.get("failed")) and result.get("error_class") != KeyLost.__name__
 
 
-def _update_expected(task: ControllerTask, result: Mapping) -> ControllerTask:
-    """The task with the keys that belong on the host after this result, which may have changed the vault's note."""
+def _update_expected(task: ControllerTask[Options], result: TaskResult) -> ControllerTask[Options]:
+    """Return the task with the keys that are expected on the host after a step, which may have changed them."""
     if task.vault is None:
         return task
-    known = None if result["changed"] and not task.check_mode else task.expected
+    expected = task.expected
+    if result["changed"] and not task.check_mode:
+        expected = None  # read it from the vault again
     if "lost_keys" not in result:
-        return replace(task, expected=known)
-    receipted = {places.normalize(key): key_id for key, key_id in result["lost_keys"].items()}
-    return replace(task, expected={**receipted, **lost_keys.find_belonging(task.vault, task.host, [], known).expected})
+        return replace(task, expected=expected)
+
+    from_receipts = {places.normalize(key): key_id for key, key_id in result["lost_keys"].items()}
+    from_vault = lost_keys.find_belonging(task.vault, task.host, [], expected).expected
+    return replace(task, expected={**from_receipts, **from_vault})
 
 
-def _merge_archived(first: dict, second: dict) -> dict:
-    """One result of key_archive, whose rows name the latest revisions."""
-    later = {row["key"]: row for row in second.get("results", ()) if row["changed"] or row["refusal"]}
-    failure = {name: second[name] for name in ("failed", "msg", "error_class") if name in second}
-    return {
-        **first,
-        **failure,
-        "changed": first["changed"] or second["changed"],
-        "results": [later.get(row["key"], row) for row in first["results"]],
-        "diff": [*first.get("diff", ()), *second.get("diff", ())],
-        "warnings": list(dict.fromkeys([*first.get("warnings", ()), *second.get("warnings", ())])),
-    }
+def _merge_archive_results(first: TaskResult, second: TaskResult) -> TaskResult:
+    """Combine two results of key_archive into one whose rows name the latest revisions."""
+    first_rows: list[archive_protocol.Row] = first["results"]
+    second_rows: list[archive_protocol.Row] = second.get("results", [])
+    updated_rows = {row["key"]: row for row in second_rows if row["changed"] or row["refusal"]}
+    warnings = [*first.get("warnings", ()), *second.get("warnings", ())]
+
+    merged = dict(first)
+    for name in ("failed", "msg", "error_class"):
+        if name in second:
+            merged[name] = second[name]
+    merged["changed"] = first["changed"] or second["changed"]
+    merged["results"] = [updated_rows.get(row["key"], row) for row in first_rows]
+    merged["diff"] = [*first.get("diff", ()), *second.get("diff", ())]
+    merged["warnings"] = list(dict.fromkeys(warnings))
+    return merged
 
 
-def _combine(done: Mapping[str, dict]) -> dict:
-    """The task's result. Two modules report a lost key, and it is named once."""
-    lists = {name: [item for part in done.values() for item in part.get(name) or ()] for name in ("diff", "warnings")}
-    result: dict = {
-        "changed": any(part["changed"] for part in done.values()),
-        **{name: {member: value for member, value in part.items() if member != "diff"} for name, part in done.items()},
-        **{name: items for name, items in lists.items() if items},
-    }
-    result.get("certified", {}).pop("msg", None)  # the task's own message repeats it
-    failed = [part for part in done.values() if part.get("failed")]
-    failures = [*filter(_is_fatal, failed), *[part for part in failed if not _is_fatal(part)][:1]]
-    if not failures:
-        return result
-    error_class = {"error_class": failures[0]["error_class"]} if "error_class" in failures[0] else {}
-    return {**result, "failed": True, "msg": ". ".join(str(part.get("msg")) for part in failures), **error_class}
+def _combine_results(step_results: Mapping[str, TaskResult]) -> TaskResult:
+    """Return the task's result: each step's result under its name, with all diffs, warnings and failures."""
+    result: TaskResult = {"changed": any(step["changed"] for step in step_results.values())}
+    for name, step in step_results.items():
+        result[name] = dict(step)
+        result[name].pop("diff", None)
+        for member in ("diff", "warnings"):
+            if step.get(member):
+                result.setdefault(member, []).extend(step[member])
+    if "certified" in result:
+        result["certified"].pop("msg", None)  # the task's own message repeats it
+
+    failures = _select_failures(step_results)
+    if failures:
+        result["failed"] = True
+        result["msg"] = ". ".join(str(failure.get("msg")) for failure in failures)
+        if "error_class" in failures[0]:
+            result["error_class"] = failures[0]["error_class"]
+    return result
+
+
+def _select_failures(step_results: Mapping[str, TaskResult]) -> list[TaskResult]:
+    """Return the fatal failures, followed by the first report of lost keys; two modules report the same ones."""
+    fatal = []
+    lost_key_reports = []
+    for step in step_results.values():
+        if _is_fatal(step):
+            fatal.append(step)
+        elif step.get("failed"):
+            lost_key_reports.append(step)
+    return fatal + lost_key_reports[:1]

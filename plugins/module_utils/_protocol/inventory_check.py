@@ -1,0 +1,20 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of inventory_check."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class Options(TypedDict):
+    """The module's options."""
+
+    strict: bool
+    only_if_strict: bool
+    hosts: list[str]
+    pattern: str | None
+    runs_on: str | None
+    variables: list[str]
