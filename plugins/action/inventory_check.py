@@ -35,7 +35,7 @@ class ActionModule(LifecycleAction):
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
         if task.params["runs_on"] is not None:
-            self._require_hosts(task)
+            self._require_hosts(task, task.params["runs_on"])
             return {"changed": False, "results": []}
         if task.params["pattern"] is None:
             names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
@@ -45,7 +45,7 @@ class ActionModule(LifecycleAction):
         host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
         return {"changed": False, "results": []}
 
-    def _require_hosts(self, task: ControllerTask[Options]) -> None:
+    def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> None:
         """Raise InventoryMistake unless the later plays have the hosts that they need."""
         # The keyword hosts is evaluated with these variables, which include none of the inventory.
         play_variables = self._task.get_variable_manager().get_vars(play=self._task.get_play())
@@ -63,7 +63,7 @@ class ActionModule(LifecycleAction):
             variables=required,
             list_variables=lambda name: next(self._read_hosts([name])).variables,
         )
-        required_hosts.require(task.params["runs_on"], run)
+        required_hosts.require(runs_on, run)
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         of_play = self._task.get_play().vars.keys() - variable_names.list_of_playbooks()

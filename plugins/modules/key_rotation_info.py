@@ -109,6 +109,13 @@ results:
       description: Why the successor's certificate cannot be used, or which hosts share the key.
       type: str
       returned: success
+    needs_revocation:
+      description: >-
+        Whether the successor's certificate was refused although it belongs to the successor and has not expired. Have
+        it revoked, and remove its file before you order another.
+      type: bool
+      returned: success
+      version_added: 1.1.0
     key_id:
       description: Key ID of the key.
       type: str

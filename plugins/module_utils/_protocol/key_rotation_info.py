@@ -42,6 +42,7 @@ class Row(TypedDict):
     usage: str | None
     not_after: str | None
     problem: str | None
+    needs_revocation: bool
     state: str
     reasons: list[str]
     made: str | None

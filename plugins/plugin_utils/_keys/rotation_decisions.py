@@ -73,12 +73,13 @@ class RenewalRow(LookRow, total=False):
     renew_after: datetime.datetime
 
 
-def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory) -> Row:
+def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory, needs_revocation: bool = False) -> Row:
     """A row of the results.
 
     Args:
         row: what the host says of a key, as rotation_rows.py has checked it, and what renewal_information.py adds.
         item: the key's options.
+        needs_revocation: From the verdict on the successor's certificate, if there is one.
     """
     made = history.made.get(row["key_id"]) if row["key_id"] else None
     since = made or (times.parse(row["modified"]) if row["modified"] else None)
@@ -96,6 +97,7 @@ def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory) -> Row
         "usage": row["usage"],
         "not_after": row["not_after"],
         "problem": row["problem"],
+        "needs_revocation": needs_revocation,
         "state": state,
         "reasons": reasons,
         "made": times.write_time(since) if since else None,

@@ -56,7 +56,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise explain_missing(task.vault.place.partition(" ")[2])
     history = _read_history(task, rows)
     advised, unanswered = _ask_acme_servers(task, rows, wish)
-    results = [rotation_decisions.plan(row, item, wish, history) for row, item in zip(advised, task.params["keys"])]
+    refused = {row["key"] for row in rows if "verdict" in row and row["verdict"].needs_revocation}
+    results = [
+        rotation_decisions.plan(row, item, wish, history, needs_revocation=row["key"] in refused)
+        for row, item in zip(advised, task.params["keys"])
+    ]
     results = _hold_shared(task, results, history)
     remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, history)]
     remarks += _keep_unrecoverable(task, rows, results)

@@ -12,7 +12,7 @@
 - name: Run the tasks of keyops_rotation_certify
   ansible.builtin.include_tasks: "{{ keyops_rotation_certify }}"
   # A certificate that was refused stays, and is not ordered again (successor_certificates.py).
-  loop: "{{ __keyops_successors_found.results | selectattr('state', 'eq', 'waiting') | rejectattr('problem', 'search', 'to order another$') }}"
+  loop: "{{ __keyops_successors_found.results | selectattr('state', 'eq', 'waiting') | rejectattr('needs_revocation') }}"
   loop_control:
     loop_var: __keyops_row
     label: "{{ __keyops_row.next }}"

@@ -16,7 +16,6 @@ import rotating
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
 
 
 @pytest.fixture
@@ -99,6 +98,8 @@ def test_a_file_that_changes_after_validation_is_not_used(host: story.Machine) -
 
 def prepare_case(host: story.Machine, monkeypatch: pytest.MonkeyPatch, case: str) -> None:
     """Put a certificate of this kind at ``web.pem.next``."""
+    if case == "missing":
+        return
     if case == "another key":
         request = {"key": f"{host.folder}/web.key", "path": f"{host.folder}/web.csr.next", "subject": "CN=web"}
         host.run("csr", keys=[request])
@@ -112,20 +113,14 @@ def prepare_case(host: story.Machine, monkeypatch: pytest.MonkeyPatch, case: str
         monkeypatch.setattr(times, "now", lambda: later)
 
 
-@pytest.mark.parametrize("case", ["refused", "valid", "expired", "another key", "unreadable"])
+@pytest.mark.parametrize("case", ["refused", "valid", "expired", "another key", "unreadable", "missing"])
 def test_only_a_refused_certificate_of_the_successor_needs_revocation(
     host: story.Machine, monkeypatch: pytest.MonkeyPatch, case: str
 ) -> None:
     prepare_case(host, monkeypatch, case)
-    verdicts = []
-    validate = successor_certificates.validate
-
-    def record(*arguments: object) -> successor_certificates.Verdict:
-        verdicts.append(validate(*arguments))
-        return verdicts[-1]
-
-    monkeypatch.setattr(successor_certificates, "validate", record)
-    switch(host)
-    (verdict,) = verdicts
-    assert verdict.needs_revocation == (case == "refused")
-    assert ("revoked" in (verdict.problem or "")) == verdict.needs_revocation
+    web = host.folder / "web"
+    item = {"key": f"{web}.key", "usage": "authentication", "certificate": f"{web}.pem", "request": f"{web}.csr"}
+    (row,) = host.run("key_rotation_info", keys=[item])["results"]
+    assert row["state"] == ("ready" if case == "valid" else "waiting")
+    assert row["needs_revocation"] is (case == "refused")
+    assert ("revoked" in (row["problem"] or "")) == row["needs_revocation"]
