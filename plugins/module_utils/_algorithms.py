@@ -72,9 +72,10 @@ class Algorithm:
         """cryptography's object of the curve."""
         return getattr(import_module(f"{_LIBRARY}.ec"), self.library)()
 
-    def keys(self, half: str) -> Any:
+    def keys(self, visibility: str) -> Any:
         """cryptography's class of ``Private`` or ``Public`` keys; not for the row of a single curve."""
-        return getattr(import_module(f"{_LIBRARY}.{self.word}"), f"{self.library}{half}Key")
+        module = import_module(f"{_LIBRARY}.{self.word}")
+        return getattr(module, f"{self.library}{visibility}Key")
 
 
 #: RSA keys of every size. The size is part of their word (``rsa-3072``) and determines their hash.
@@ -130,22 +131,32 @@ _PLAIN = (
 CURVES = {algorithm.oid: algorithm for algorithm in _CURVES}
 _BY_CURVE_NAME = {algorithm.library.lower(): algorithm for algorithm in _CURVES}
 PLAIN = {algorithm.oid: algorithm for algorithm in _PLAIN}
-#: OIDs and words of RFC 9881. Such keys are read where the library can, only so that they can be refused by their type.
-ML_DSA = {f"2.16.840.1.101.3.4.3.{number}": f"ml-dsa-{size}" for number, size in ((17, 44), (18, 65), (19, 87))}
+#: OIDs and names of RFC 9881. If the library supports such keys, they are read only to be refused by their type.
+ML_DSA = {
+    "2.16.840.1.101.3.4.3.17": "ml-dsa-44",
+    "2.16.840.1.101.3.4.3.18": "ml-dsa-65",
+    "2.16.840.1.101.3.4.3.19": "ml-dsa-87",
+}
 
-BY_WORD = {algorithm.word: algorithm for algorithm in (*_CURVES, *_PLAIN)}
-#: What new keys can be: the choices of the options.
-ALGORITHMS = [
-    *(f"rsa-{bits}" for bits in (2048, 3072, 4096, 6144, 8192)),
-    *(word for word, algorithm in BY_WORD.items() if algorithm.usages),
-]
-#: What a new key gets where nobody names an algorithm.
-USUAL = {**dict.fromkeys(SIGNING, "ec-p256"), "key_transport": "rsa-3072", "key_agreement": "ec-p256"}
+BY_WORD = {algorithm.word: algorithm for algorithm in _CURVES + _PLAIN}
+_RSA_NAMES = ["rsa-2048", "rsa-3072", "rsa-4096", "rsa-6144", "rsa-8192"]
+#: The algorithms of new keys, which are the choices of the options.
+ALGORITHMS = _RSA_NAMES + [name for name, algorithm in BY_WORD.items() if algorithm.usages]
+#: The default algorithm for each usage.
+USUAL = {
+    "signature": "ec-p256",
+    "certificate_signing": "ec-p256",
+    "authentication": "ec-p256",
+    "key_transport": "rsa-3072",
+    "key_agreement": "ec-p256",
+}
 
 
-def find_by_word(word: str) -> Algorithm | None:
+def find_by_word(name: str) -> Algorithm | None:
     """Return the row of an algorithm name such as ``rsa-3072``, or None if it has none."""
-    return RSA if word.startswith("rsa-") else BY_WORD.get(word)
+    if name.startswith("rsa-"):
+        return RSA
+    return BY_WORD.get(name)
 
 
 def find_by_key(key: Any, visibility: str) -> Algorithm | None:
@@ -171,76 +182,88 @@ def find_signature_scheme(key: Any, visibility: str) -> str:
     return algorithm.signature_scheme if algorithm else ""
 
 
-def usages_of(word: str) -> tuple[str, ...]:
+def usages_of(name: str) -> tuple[str, ...]:
     """The usages that a key of this type can have; none for types that nothing here can open or verify.
 
     RSA keys of any size have theirs, since old messages are read with old keys.
     """
-    algorithm = find_by_word(word)
+    algorithm = find_by_word(name)
     return algorithm.usages if algorithm else ()
 
 
 def list_fitting(usage: str) -> str:
     """The algorithms whose keys can have the usage, for a message."""
-    return ", ".join(word for word in ALGORITHMS if usage in usages_of(word))
+    return ", ".join(name for name in ALGORITHMS if usage in usages_of(name))
 
 
-def find_usage_of_type(word: str) -> str | None:
+def find_usage_of_type(name: str) -> str | None:
     """The usage that the type alone states: X25519 and X448 keys can do nothing but agree on keys (RFC 7748)."""
-    usages = usages_of(word)
+    usages = usages_of(name)
     return usages[0] if len(usages) == 1 else None
 
 
-def find_nonsigning_usage(word: str) -> str | None:
+def find_nonsigning_usage(name: str) -> str | None:
     """The one usage under which a key of this type can be archived, if it has one."""
-    return next((usage for usage in usages_of(word) if usage in NONSIGNING), None)
+    for usage in usages_of(name):
+        if usage in NONSIGNING:
+            return usage
+    return None
 
 
-def choose_signature_hash(word: str) -> str | None:
+def choose_signature_hash(name: str) -> str | None:
     """The hash that keys of this type sign with; None where the type has its own."""
-    if word.startswith("rsa-"):
-        bits = int(word[4:])
-        return "sha256" if bits <= 3072 else "sha384" if bits <= 7680 else "sha512"
-    return (BY_WORD[word].hash or None) if word in BY_WORD else None
+    if name.startswith("rsa-"):
+        bits = int(name[len("rsa-") :])
+        if bits <= 3072:
+            return "sha256"
+        if bits <= 7680:
+            return "sha384"
+        return "sha512"
+    if name in BY_WORD:
+        return BY_WORD[name].hash or None
+    return None
 
 
-def can_only_agree(word: str) -> bool:
+def can_only_agree(name: str) -> bool:
     """Whether keys of this type can sign nothing, not even a request for their own certificate."""
-    return usages_of(word) == _AGREEMENT
+    return usages_of(name) == _AGREEMENT
 
 
-def can_only_sign(word: str) -> bool:
+def can_only_sign(name: str) -> bool:
     """Whether keys of this type can sign and nothing else (FIPS 186-5, FIPS 204, FIPS 205, RFC 8032, RFC 4055).
 
     ML-DSA and SLH-DSA keys may come by name or, where no library knows them, by their OID in NIST's sigAlgs arc.
     """
-    signs = word in ("dsa", "rsassa-pss") or usages_of(word) == SIGNING
-    return signs or word.startswith(("ml-dsa", "slh-dsa", "2.16.840.1.101.3.4.3."))
+    if name in ("dsa", "rsassa-pss") or usages_of(name) == SIGNING:
+        return True
+    return name.startswith(("ml-dsa", "slh-dsa", "2.16.840.1.101.3.4.3."))
 
 
-def check_new(word: str, usage: str) -> None:
+def check_new(name: str, usage: str) -> None:
     """Raise AlgorithmError unless keys of this algorithm can be made for this usage."""
-    if word not in ALGORITHMS:
-        raise AlgorithmError(f"algorithm: {word!r} is unknown; choose one of {', '.join(ALGORITHMS)}")
+    if name not in ALGORITHMS:
+        raise AlgorithmError(f"algorithm: {name!r} is unknown; choose one of {', '.join(ALGORITHMS)}")
     if usage not in USAGES:
         raise AlgorithmError(f"usage: {usage!r} is unknown; choose one of {', '.join(USAGES)}")
-    if usage not in usages_of(word):
-        raise AlgorithmError(f"algorithm: {word} cannot have the usage {usage}; choose one of {list_fitting(usage)}")
-    if not _can_prove_possession(word, usage):
-        raise AlgorithmError(f"algorithm: {word} has no proof of possession for the usage {usage}; choose another one")
+    if usage not in usages_of(name):
+        raise AlgorithmError(f"algorithm: {name} cannot have the usage {usage}; choose one of {list_fitting(usage)}")
+    if not _can_prove_possession(name, usage):
+        raise AlgorithmError(f"algorithm: {name} has no proof of possession for the usage {usage}; choose another one")
 
 
-def _can_prove_possession(word: str, usage: str) -> bool:
+def _can_prove_possession(name: str, usage: str) -> bool:
     """Return whether such a key could enter the signing register or, for a nonsigning usage, the archive."""
-    algorithm = find_by_word(word)
+    algorithm = find_by_word(name)
     if algorithm is None:
         return False
-    return bool(algorithm.signature_scheme if usage in SIGNING else algorithm.challenge)
+    if usage in SIGNING:
+        return bool(algorithm.signature_scheme)
+    return bool(algorithm.challenge)
 
 
-def check_usage(usage: str, word: str) -> None:
+def check_usage(usage: str, name: str) -> None:
     """Raise AlgorithmError unless an existing key of this type can have the usage (docs/reference/usage.md)."""
-    usages = usages_of(word)
+    usages = usages_of(name)
     if usage not in usages:
-        can = f"it can have {', '.join(usages)}" if usages else "it can have none of the five usages"
-        raise AlgorithmError(f"usage: a key of the type {word} cannot have the usage {usage}; {can}")
+        hint = f"it can have {', '.join(usages)}" if usages else "it can have none of the five usages"
+        raise AlgorithmError(f"usage: a key of the type {name} cannot have the usage {usage}; {hint}")

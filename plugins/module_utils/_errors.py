@@ -39,7 +39,7 @@ class KeyopsError(Exception):
     """The base class of all errors."""
 
 
-# --- the user's: options and input -----------------------------------------------------------------------------------
+# --- Options and input ---
 
 
 class OptionError(KeyopsError):
@@ -66,7 +66,7 @@ class PolicyError(OptionError):
     """A policy is invalid; the message lists every mistake and its location."""
 
 
-# --- the host's: files, libraries, state -------------------------------------------------------------------------
+# --- The host: files, libraries and state ---
 
 
 class HostError(KeyopsError):
@@ -84,9 +84,16 @@ class MissingLibrary(HostError):
         if isinstance(names, str):
             super().__init__(names)
             return
+
         # Debian has no package of python-pkcs11.
         packages = {"Cryptodome": ("python3-pycryptodome", "pycryptodomex"), "pkcs11": ("", "python-pkcs11")}
-        in_debian, in_pypi = zip(*(packages.get(name, ("python3-" + name, name)) for name in names))
+        in_debian = []
+        in_pypi = []
+        for name in names:
+            debian_package, pypi_package = packages.get(name, ("python3-" + name, name))
+            in_debian.append(debian_package)
+            in_pypi.append(pypi_package)
+
         debian = f"{' '.join(in_debian)} (Debian) or " if all(in_debian) else ""
         super().__init__(
             f"Python libraries are missing or too old for {sys.executable or 'this interpreter'}: {', '.join(names)}. "
@@ -171,7 +178,7 @@ class NotWrappable(TokenError):
     """The token cannot wrap this key, so it can never be archived from there."""
 
 
-# --- refusals: what must not be done -----------------------------------------------------------------------------
+# --- Forbidden operations ---
 
 
 class Refusal(KeyopsError):
@@ -294,7 +301,7 @@ class CertificateRefused(Refusal):
     """An issued certificate is rejected: it does not match the CSR, or allows more than the key's usage."""
 
 
-# --- the other side's: formats that came from elsewhere ----------------------------------------------------------
+# --- Formats of received data ---
 
 
 class FormatError(KeyopsError):
@@ -317,7 +324,7 @@ class DigestMismatch(FormatError):
     """Data does not match the digest that identifies it."""
 
 
-# --- the vault's -------------------------------------------------------------------------------------------------
+# --- The vault ---
 
 
 class VaultError(KeyopsError):
@@ -396,7 +403,7 @@ class EventLogError(VaultError):
     """The event log does not verify."""
 
 
-# --- recovery ----------------------------------------------------------------------------------------------------
+# --- Recovery of keys ---
 
 
 class RecoveryError(KeyopsError):
@@ -459,7 +466,7 @@ class PossessionNotProven(RecoveryError):
     """The host could not prove that it holds the key that it wants to record."""
 
 
-# --- recovery of data --------------------------------------------------------------------------------------------
+# --- Recovery of data ---
 
 
 class DataError(KeyopsError):

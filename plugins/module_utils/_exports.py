@@ -73,10 +73,11 @@ def read(state_dir: str, dest: str) -> tuple[Made, ...]:
     existing = safe_files.read_existing(path)
     if existing is None:
         return ()
-    value = _load(path, existing.content)
-    if value["dest"] != dest:
+
+    history = _load(path, existing.content)
+    if history["dest"] != dest:
         raise StateError(f"{path}: it describes another file; remove it, and export with force: true")
-    return tuple(Made(**export) for export in value["made"])
+    return tuple(Made(**version) for version in history["made"])
 
 
 def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
@@ -86,61 +87,69 @@ def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
         state_dir: the state folder.
         problems: gets one sentence for each note that cannot be read.
     """
-    folder = os.path.join(state_dir, "exports")
+    directory = os.path.join(state_dir, "exports")
     try:
-        names = sorted(os.listdir(folder))
+        names = sorted(os.listdir(directory))
     except FileNotFoundError:
         return
     except OSError as error:
-        problems.append(f"{folder}: not looked at, {error.strerror}")
+        problems.append(f"{directory}: not looked at, {error.strerror}")
         return
-    for path in (os.path.join(folder, name) for name in names if name.endswith(".json")):
+
+    for name in names:
+        if not name.endswith(".json"):
+            continue
+        path = os.path.join(directory, name)
         try:
-            yield from (
-                export["digest"] for export in _load(path, safe_files.read_file(path))["made"] if export["digest"]
-            )
+            history = _load(path, safe_files.read_file(path))
         except (FileError, StateError) as error:
             problems.append(str(error))
+            continue
+        for version in history["made"]:
+            if version["digest"]:
+                yield version["digest"]
 
 
 def _load(path: str, content: bytes) -> dict[str, Any]:
     try:
-        value = canonical.load_object(content, _FORMAT, _FIELDS)
-        for export in value["made"]:
-            canonical.check_fields(export, _MADE, "version")
-            for key in export["keys"]:
+        history = canonical.load_object(content, _FORMAT, _FIELDS)
+        for version in history["made"]:
+            canonical.check_fields(version, _MADE, "version")
+            for key in version["keys"]:
                 canonical.check_fields(key, _KEY, "key")
     except FormatError as error:
         raise StateError(f"{path}: not valid ({error}); remove it, and export with force: true") from error
-    return value
+    return history
 
 
-def write(state_dir: str, dest: str, made: tuple[Made, ...]) -> None:
+def write(state_dir: str, dest: str, versions: tuple[Made, ...]) -> None:
     """Keep the newest versions, and those whose events the vault does not have yet, durably.
 
     Raises:
         FileError: the state folder cannot be used.
     """
     safe_files.make_private_folder(os.path.join(state_dir, "exports"))
-    value = {
-        "format": _FORMAT,
-        "dest": dest,
-        "made": [asdict(export) for export in (*_list_unlogged(made), *made[-_KEPT:])],
-    }
-    safe_files.replace(safe_files.NewFile(_make_path(state_dir, dest), canonical.dumps(value)))
+    kept = _list_unlogged(versions)
+    kept.extend(versions[-_KEPT:])
+    history = {"format": _FORMAT, "dest": dest, "made": [asdict(version) for version in kept]}
+    safe_files.replace(safe_files.NewFile(_make_path(state_dir, dest), canonical.dumps(history)))
 
 
-def _list_unlogged(made: tuple[Made, ...]) -> list[Made]:
+def _list_unlogged(versions: tuple[Made, ...]) -> list[Made]:
     """Of the versions before the newest those without an event, as many of the latest as are kept."""
     kept: list[Made] = []
     size = 0
-    for export in reversed(made[:-_KEPT]):
-        size += 0 if export.told else len(canonical.dumps(asdict(export)))
+    for version in reversed(versions[:-_KEPT]):
+        if version.told:
+            continue
+        size += len(canonical.dumps(asdict(version)))
         if size > _LARGEST:
             break
-        kept += [] if export.told else [export]
-    return kept[::-1]
+        kept.append(version)
+    kept.reverse()
+    return kept
 
 
 def _make_path(state_dir: str, dest: str) -> str:
-    return os.path.join(state_dir, "exports", f"{hashlib.sha256(dest.encode('utf-8')).hexdigest()}.json")
+    digest = hashlib.sha256(dest.encode("utf-8")).hexdigest()
+    return os.path.join(state_dir, "exports", f"{digest}.json")

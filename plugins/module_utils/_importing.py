@@ -28,8 +28,8 @@ class ZipImporter(zipimport.zipimporter):
             ZipImportError: there is no such module.
         """
         name = fullname.rpartition(".")[2]
-        end = f"{name}/__init__.py" if self.is_package(fullname) else f"{name}.py"
-        return f"{self.archive}/{self.prefix}{end}"
+        relative_path = f"{name}/__init__.py" if self.is_package(fullname) else f"{name}.py"
+        return f"{self.archive}/{self.prefix}{relative_path}"
 
 
 def compile_less(loader: object) -> None:

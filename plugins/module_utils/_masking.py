@@ -27,9 +27,10 @@ def mask(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
     the spec does not describe, because a secret may be in it: options with a mistyped name, and texts in the place of
     dictionaries (``keys: ['key=/a passphrase=b']``).
     """
-    return {
-        show_name(name): _mask_option(spec[name], value) if name in spec else MASK for name, value in params.items()
-    }
+    masked = {}
+    for name, value in params.items():
+        masked[show_name(name)] = _mask_option(spec[name], value) if name in spec else MASK
+    return masked
 
 
 def show_name(name: object) -> str:
@@ -41,12 +42,22 @@ def _mask_option(option: ArgumentSpec, value: object) -> object:
     if value is None:
         return None
     if option.get("no_log"):
-        return {} if isinstance(value, dict) else [] if isinstance(value, (list, tuple)) else MASK
+        if isinstance(value, dict):
+            return {}
+        if isinstance(value, (list, tuple)):
+            return []
+        return MASK
     if "options" not in option:
         return _remove_material(value)
     if isinstance(value, (list, tuple)):
-        return [mask(option["options"], item) if isinstance(item, dict) else MASK for item in value]
-    return mask(option["options"], value) if isinstance(value, dict) else MASK
+        return [_mask_suboptions(option["options"], item) for item in value]
+    return _mask_suboptions(option["options"], value)
+
+
+def _mask_suboptions(spec: ArgumentSpec, value: object) -> object:
+    if isinstance(value, dict):
+        return mask(spec, value)
+    return MASK
 
 
 def _remove_material(value: object) -> object:
@@ -55,19 +66,24 @@ def _remove_material(value: object) -> object:
         return {name: _remove_material(item) for name, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_remove_material(item) for item in value]
-    return MASK if isinstance(value, str) and ("PRIVATE KEY-----" in value or "pin-value=" in value) else value
+    if isinstance(value, str) and ("PRIVATE KEY-----" in value or "pin-value=" in value):
+        return MASK
+    return value
 
 
 def show(value: object) -> str:
     """A value in a message, as it was typed; without what may be a secret, and no longer than a line."""
     text = str(_remove_material(str(value)))
-    return repr(text if len(text) <= _SHOWN else f"{text[:_SHOWN]}...")
+    if len(text) > _SHOWN:
+        text = f"{text[:_SHOWN]}..."
+    return repr(text)
 
 
 def find_secrets(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, object]]:
     """Name and value of every secret that is given. Those in a ``no_log`` dictionary have a spec of their own."""
-    given = _walk_values(spec, params)
-    return ((name, value) for name, option, value in given if option.get("no_log") and option.get("type") != "dict")
+    for name, option, value in _walk_values(spec, params):
+        if option.get("no_log") and option.get("type") != "dict":
+            yield name, value
 
 
 def _walk_values(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], object]]:
@@ -76,9 +92,9 @@ def _walk_values(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[s
         value = params.get(name)
         if value is not None:
             yield name, option, value
-        for item in value if isinstance(value, (list, tuple)) else [value]:
+
+        items = value if isinstance(value, (list, tuple)) else [value]
+        for item in items:
             if "options" in option and isinstance(item, dict):
-                yield from (
-                    (f"{name}.{inner}", suboption, part)
-                    for inner, suboption, part in _walk_values(option["options"], item)
-                )
+                for inner_name, inner_option, inner_value in _walk_values(option["options"], item):
+                    yield f"{name}.{inner_name}", inner_option, inner_value

@@ -44,8 +44,10 @@ def _find_mistake(secret: object) -> tuple[str, str] | None:
 
 def refuse_new(option: str, secret: str | None) -> None:
     """Raise OptionError when something new would be protected by such a secret."""
-    if mistake := _find_mistake(secret):
-        raise OptionError(f"{option}: {mistake[0]}; {mistake[1]}")
+    mistake = _find_mistake(secret)
+    if mistake:
+        cause, remedy = mistake
+        raise OptionError(f"{option}: {cause}; {remedy}")
 
 
 def refuse_in_header(option: str, secret: str | None) -> None:
@@ -56,9 +58,11 @@ def refuse_in_header(option: str, secret: str | None) -> None:
 
 def make_warnings(spec: ArgumentSpec, params: dict[str, Any]) -> list[str]:
     """One for every option whose secret has one; it is used as it is."""
-    mistakes = {name: _find_mistake(secret) for name, secret in _masking.find_secrets(spec, params)}
-    return [
-        f"{name}: {mistake[0]}. It is used unchanged; if that is not intended, {mistake[1]}"
-        for name, mistake in mistakes.items()
-        if mistake
-    ]
+    secrets = dict(_masking.find_secrets(spec, params))
+    warnings = []
+    for name, secret in secrets.items():
+        mistake = _find_mistake(secret)
+        if mistake:
+            cause, remedy = mistake
+            warnings.append(f"{name}: {cause}. It is used unchanged; if that is not intended, {remedy}")
+    return warnings

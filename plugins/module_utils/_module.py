@@ -65,23 +65,25 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
         kwargs: further arguments of AnsibleModule (``mutually_exclusive`` and the like).
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    atexit.register(gc.freeze)  # no search for garbage in a process that is ending
+    atexit.register(gc.freeze)  # skip garbage collection at exit
     spec = {**argument_spec, **_options.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
     # From here on only this file builds the result, without secrets: see above.
     module.no_log_values.clear()
     if module.check_mode:
         _predictions.begin()
+
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
-    outcome = run_flow(flow, HostTask(module.params, module.check_mode, module.params["step"], relay))
+    task = HostTask(module.params, module.check_mode, module.params["step"], relay)
+    outcome = run_flow(flow, task)
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **outcome)
-    for warning in [
-        *_supported.list_remarks("a host", _supported.HOSTS),
-        *outcome.warnings,
-        *_predictions.make_warnings(),
-    ]:
+
+    warnings = _supported.list_remarks("a host", _supported.HOSTS)
+    warnings.extend(outcome.warnings)
+    warnings.extend(_predictions.make_warnings())
+    for warning in warnings:
         module.warn(warning)
     return module.exit_json(invocation=invocation, **_make_returned(module, outcome))
 
@@ -108,14 +110,15 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
         return _vault_match.run_guarded(flow, task)
     except KeyopsError as error:
         return {"msg": str(error), "error_class": type(error).__name__}
-    except Exception as error:  # noqa: BLE001 - a defect: report where; its message may hold material
-        if isinstance(error, OSError) and error.errno:  # the system's cause and a path hold none
+    except Exception as error:  # noqa: BLE001 - a defect: report its line, since its message may contain secrets
+        if isinstance(error, OSError) and error.errno:  # an errno and a path are not secret
             path = error.filename if isinstance(error.filename, str) else "a file of this task"
             return {"msg": str(explain_error(error, path)), "error_class": "FileError"}
+
         frame = traceback.extract_tb(error.__traceback__)[-1]
-        place = f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}"
+        line = f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}"
         message = (
-            f"Internal error {type(error).__name__} at {place}. This is a defect of keyops.lifecycle: please report it."
+            f"Internal error {type(error).__name__} at {line}. This is a defect of keyops.lifecycle: please report it."
         )
         return {"msg": message, "error_class": "InternalError"}
 
@@ -130,4 +133,5 @@ def _make_returned(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
 
 
 def _mask_invocation(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in _masking.mask(spec, params).items() if name not in _options.STEP}
+    masked = _masking.mask(spec, params)
+    return {name: value for name, value in masked.items() if name not in _options.STEP}

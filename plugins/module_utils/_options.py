@@ -265,6 +265,15 @@ NEW_KEYS: ArgumentSpec = {
     },
 }
 
+#: The options that key_archive and provisioned_keys apply to all keys that they archive.
+_ARCHIVE_SETTINGS: ArgumentSpec = {
+    "key_owner": {"type": "str", "required": True, "no_log": False},
+    "predecessors": {"type": "bool", "default": False},
+    "search": {"type": "list", "elements": "path", "default": []},
+    "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},
+    "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
+}
+
 #: What key_archive takes beside vault, groups, policy and state.
 ARCHIVED_KEYS: ArgumentSpec = {
     "keys": {
@@ -283,11 +292,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
             "rotation_dir": {"type": "path"},
         },
     },
-    "key_owner": {"type": "str", "required": True, "no_log": False},
-    "predecessors": {"type": "bool", "default": False},
-    "search": {"type": "list", "elements": "path", "default": []},
-    "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},
-    "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
+    **_ARCHIVE_SETTINGS,
 }
 
 #: The keys of key_rotation and key_rotation_info.
@@ -327,8 +332,12 @@ SERVED_KEYS: ArgumentSpec = {
         "no_log": False,
         "options": {
             **EXISTING_KEY,
-            **{name: {"type": "path"} for name in ("certificate", "leaf", "chain", "fullchain")},
-            **{name: {"type": "list", "elements": "str", "default": []} for name in ("reload", "restart")},
+            "certificate": {"type": "path"},
+            "leaf": {"type": "path"},
+            "chain": {"type": "path"},
+            "fullchain": {"type": "path"},
+            "reload": {"type": "list", "elements": "str", "default": []},
+            "restart": {"type": "list", "elements": "str", "default": []},
         },
     },
 }
@@ -396,7 +405,7 @@ RECOVERED_KEYS: ArgumentSpec = {
 }
 
 #: The keys of csr.
-REQUESTED_KEYS = {
+REQUESTED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -460,17 +469,21 @@ KEYS_OF = {
     "key_services": "serve",
 }
 
+
+def _build_optional_keys(spec: ArgumentSpec) -> dict[str, object]:
+    """Return the spec of a module's option ``keys``, changed to default to an empty list."""
+    return {**spec["keys"], "required": False, "default": []}
+
+
 #: What provisioned_keys takes beside vault, groups, policy and state.
 PROVISIONED_KEYS: ArgumentSpec = {
-    **ARCHIVED_KEYS,
-    **{
-        name: {**options["keys"], "required": False, "default": []}
-        for name, options in zip(
-            KEYS_OF.values(), (NEW_KEYS, ARCHIVED_KEYS, REQUESTED_KEYS, CERTIFIED_KEYS, SERVED_KEYS)
-        )
-    },
+    **_ARCHIVE_SETTINGS,
+    KEYS_OF["private_key"]: _build_optional_keys(NEW_KEYS),
+    KEYS_OF["key_archive"]: _build_optional_keys(ARCHIVED_KEYS),
+    KEYS_OF["csr"]: _build_optional_keys(REQUESTED_KEYS),
+    KEYS_OF["key_certificate"]: _build_optional_keys(CERTIFIED_KEYS),
+    KEYS_OF["key_services"]: _build_optional_keys(SERVED_KEYS),
 }
-del PROVISIONED_KEYS["keys"]
 
 #: In place of those lists. The controller makes them of it, so a host gets neither ``keys`` nor ``issuer``.
 DECLARED_KEYS: ArgumentSpec = {

@@ -13,4 +13,6 @@ NO_PKCS1 = "this host's OpenSSL refuses RSA PKCS#1 v1.5 encryption, as it does i
 
 def count_cores() -> int:
     """How many cores this process may use. macOS has no CPU affinity."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    if hasattr(os, "sched_getaffinity"):  # macOS has no CPU affinity
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1

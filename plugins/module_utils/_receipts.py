@@ -62,24 +62,26 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
 
 def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
     """Every receipt of this host, also of keys that are gone; and one sentence for each that cannot be read."""
-    folder = os.path.join(state_dir, "receipts")
+    directory = os.path.join(state_dir, "receipts")
     try:
-        names = sorted(os.listdir(folder))
+        names = sorted(os.listdir(directory))
     except FileNotFoundError:
         return [], []
     except OSError as error:
-        return [], [f"{folder}: not looked at, {error.strerror}"]
+        return [], [f"{directory}: not looked at, {error.strerror}"]
+
     receipts = []
     problems = []
     for name in names:
         if not _NAME.fullmatch(name):
             continue
         try:
-            receipt = read_receipt(state_dir, name[:-5])
+            receipt = read_receipt(state_dir, name.removesuffix(".json"))
         except (StateError, FileError) as error:
-            problems.append(f"{folder}/{name}: not looked at, {error}")
+            problems.append(f"{directory}/{name}: not looked at, {error}")
             continue
-        receipts += [receipt] if receipt else []
+        if receipt:
+            receipts.append(receipt)
     return receipts, problems
 
 
@@ -94,49 +96,69 @@ def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
         return
     for receipt in receipts:
         _check(receipt)
+
     safe_files.make_private_folder(os.path.join(state_dir, "receipts"))
-    safe_files.replace_all(
-        [safe_files.NewFile(_make_path(state_dir, receipt.key_id), _dump(receipt)) for receipt in receipts]
-    )
+    files = [safe_files.NewFile(_make_path(state_dir, receipt.key_id), _dump(receipt)) for receipt in receipts]
+    safe_files.replace_all(files)
 
 
 def normalize_place(key: str) -> str:
     """The canonical spelling of a key reference. A URI is left as it is."""
-    return "/" + os.path.normpath(key).lstrip("/") if key.startswith("/") else key
+    if not key.startswith("/"):
+        return key
+    return "/" + os.path.normpath(key).lstrip("/")
 
 
 def find_expected(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
     """For each of these key references that a receipt names, the ID of the key archived from there last."""
-    located = {receipt.place: receipt.key_id for receipt in sorted(receipts, key=lambda each: each.log_number)}
-    return {key: located[normalize_place(key)] for key in keys if key and normalize_place(key) in located}
+    oldest_first = sorted(receipts, key=lambda receipt: receipt.log_number)
+    key_ids = {receipt.place: receipt.key_id for receipt in oldest_first}
+
+    expected = {}
+    for key in keys:
+        if key and normalize_place(key) in key_ids:
+            expected[key] = key_ids[normalize_place(key)]
+    return expected
 
 
 def read_expected(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
     """``find_expected`` over all valid receipts, which are read only if there is a key to look up."""
-    return find_expected(read_all(state_dir)[0], keys) if keys else {}
+    if not keys:
+        return {}
+    receipts, _problems = read_all(state_dir)
+    return find_expected(receipts, keys)
 
 
 def relocate(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
     """Store where each receipt's key belongs from now on; an empty reference means nowhere."""
-    changed = {
-        receipt.key_id: dataclasses.replace(receipt, place=normalize_place(key))
-        for receipt, key in moves
-        if receipt and receipt.place != normalize_place(key)
-    }
+    changed = {}
+    for receipt, key in moves:
+        if not receipt:
+            continue
+        location = normalize_place(key)
+        if receipt.place != location:
+            changed[receipt.key_id] = dataclasses.replace(receipt, place=location)
     write_receipts(state_dir, list(changed.values()))
 
 
 def _load(content: bytes) -> Receipt:
     # Canonical JSON sorts members, so the format comes first.
-    has_place = content.startswith(f'{{"format":"{_WITH_PLACE}"'.encode())
-    version, fields = (_WITH_PLACE, {**_FIELDS, "place": str}) if has_place else (_FORMAT, _FIELDS)
-    value = canonical.load_object(content, version, fields)
-    return Receipt(**{name: value[name] for name in fields})
+    if content.startswith(f'{{"format":"{_WITH_PLACE}"'.encode()):
+        members = canonical.load_object(content, _WITH_PLACE, {**_FIELDS, "place": str})
+    else:
+        members = canonical.load_object(content, _FORMAT, _FIELDS)
+    del members["format"]
+    return Receipt(**members)
 
 
 def _dump(receipt: Receipt) -> bytes:
-    version = {"format": _FORMAT} if receipt.place is None else {"format": _WITH_PLACE, "place": receipt.place}
-    return canonical.dumps({**version, **{name: getattr(receipt, name) for name in _FIELDS}})
+    members = {"format": _FORMAT}
+    if receipt.place is not None:
+        members["format"] = _WITH_PLACE
+        members["place"] = receipt.place
+    for name in _FIELDS:
+        members[name] = getattr(receipt, name)
+    return canonical.dumps(members)
 
 
 def _check(receipt: Receipt) -> None:

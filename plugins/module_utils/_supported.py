@@ -20,17 +20,25 @@ CONTROLLERS = {"Python": ("3.10", "3.14"), "cryptography": ("38", "51"), "hvac":
 
 def list_remarks(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
     """What this process uses and was not tested, a sentence each; libraries that it did not load are not looked at."""
-    return [remark for name, bounds in tested.items() if (remark := _remark(side, name, _read_version(name), bounds))]
+    warnings = []
+    for name, bounds in tested.items():
+        warning = _remark(side, name, _read_version(name), bounds)
+        if warning:
+            warnings.append(warning)
+    return warnings
 
 
 def _read_version(name: str) -> str:
-    return platform.python_version() if name == "Python" else getattr(sys.modules.get(name), "__version__", "")
+    if name == "Python":
+        return platform.python_version()
+    return getattr(sys.modules.get(name), "__version__", "")
 
 
 def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
-    oldest, newest = map(_read_numbers, bounds)
-    present = _read_numbers(version)
-    if not present or (present >= oldest and present[: len(newest)] <= newest):
+    oldest = _read_numbers(bounds[0])
+    newest = _read_numbers(bounds[1])
+    installed = _read_numbers(version)
+    if not installed or (installed >= oldest and installed[: len(newest)] <= newest):
         return ""
     return (
         f"{name} {version} on {side} is outside the versions that keyops.lifecycle was tested with ({bounds[0]} to "
@@ -39,4 +47,5 @@ def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
 
 
 def _read_numbers(version: str) -> tuple[int, ...]:
-    return tuple(map(int, re.findall(r"\d+", version)[:3]))
+    numbers = re.findall(r"\d+", version)
+    return tuple(int(number) for number in numbers[:3])

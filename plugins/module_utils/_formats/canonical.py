@@ -65,10 +65,10 @@ def loads(data: bytes) -> Any:
     """
     try:
         value = json.loads(data.decode("utf-8"))
-        written = dumps(value)  # newer Pythons read what is nested more deeply than this can go
+        serialized = dumps(value)  # may raise RecursionError: newer Pythons parse deeper nesting than this handles
     except (ValueError, RecursionError) as error:
         raise FormatError("not JSON") from error
-    if written != data:
+    if serialized != data:
         raise FormatError("not canonical JSON (RFC 8785)")
     return value
 
@@ -94,16 +94,17 @@ def load_object(data: bytes, version: str, fields: Mapping[str, type]) -> dict[s
     return value
 
 
-def check_fields(value: Any, fields: Mapping[str, type], what: str) -> None:
+def check_fields(value: Any, fields: Mapping[str, type], label: str) -> None:
     """Raise FormatError unless ``value`` is an object with exactly these members and types (``bool`` is no ``int``)."""
     if not isinstance(value, dict):
-        raise FormatError(f"{what}: not an object")
+        raise FormatError(f"{label}: not an object")
     if value.keys() != fields.keys():
-        raise FormatError(f"{what}: members differ: {', '.join(sorted(set(value) ^ set(fields)))[:200]}")
-    for name, kind in fields.items():
+        differing = ", ".join(sorted(set(value) ^ set(fields)))
+        raise FormatError(f"{label}: members differ: {differing[:200]}")
+    for name, expected_type in fields.items():
         item = value[name]
-        if item.__class__ is not kind and (not isinstance(item, kind) or isinstance(item, bool)):
-            raise FormatError(f"{what}: {name} has the wrong type")
+        if item.__class__ is not expected_type and (not isinstance(item, expected_type) or isinstance(item, bool)):
+            raise FormatError(f"{label}: {name} has the wrong type")
 
 
 def _decode_text(value: object) -> str:

@@ -41,13 +41,12 @@ def sign(payload: bytes, payload_type: str, private_key: Any) -> bytes:
     spki = private_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
-    return canonical.dumps(
-        {
-            "payload": canonical.encode(payload),
-            "payloadType": payload_type,
-            "signatures": [{"keyid": canonical.hash_bytes(spki), "sig": canonical.encode(signature)}],
-        }
-    )
+    envelope = {
+        "payload": canonical.encode(payload),
+        "payloadType": payload_type,
+        "signatures": [{"keyid": canonical.hash_bytes(spki), "sig": canonical.encode(signature)}],
+    }
+    return canonical.dumps(envelope)
 
 
 def payload_of(envelope: bytes, payload_type: str) -> bytes:
@@ -56,7 +55,8 @@ def payload_of(envelope: bytes, payload_type: str) -> bytes:
     Raises:
         FormatError: when it is no envelope of this type with one signature.
     """
-    return _parse(envelope, payload_type)[0]
+    payload, _signature = _parse(envelope, payload_type)
+    return payload
 
 
 def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> bytes:
@@ -81,13 +81,15 @@ def _parse(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
         raise FormatError(f"a {payload_type} statement was expected")
     if len(value["signatures"]) != 1:
         raise FormatError("an envelope must have exactly one signature")
-    canonical.check_fields(value["signatures"][0], {"keyid": str, "sig": str}, "signature")
-    return canonical.decode(value["payload"]), canonical.decode(value["signatures"][0]["sig"])
+
+    signature = value["signatures"][0]
+    canonical.check_fields(signature, {"keyid": str, "sig": str}, "signature")
+    return canonical.decode(value["payload"]), canonical.decode(signature["sig"])
 
 
 def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:
-    kind = payload_type.encode("utf-8")
-    return b"DSSEv1 %d %b %d %b" % (len(kind), kind, len(payload), payload)
+    encoded_type = payload_type.encode("utf-8")
+    return b"DSSEv1 %d %b %d %b" % (len(encoded_type), encoded_type, len(payload), payload)
 
 
 def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...] | None:

@@ -15,16 +15,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
-def check_name(text: object, what: str, longest: int = 200) -> None:
+def check_name(text: object, label: str, longest: int = 200) -> None:
     """Raise FormatError unless ``text`` may be a key owner's or a group's name (docs/formats.md)."""
     if not isinstance(text, str) or not 1 <= len(text) <= longest or text != text.strip() or _CONTROL.search(text):
         raise FormatError(
-            f"{what} must have 1 to {longest} characters, no control characters and no leading or trailing space"
+            f"{label} must have 1 to {longest} characters, no control characters and no leading or trailing space"
         )
 
 
 def show(text: str) -> str:
     """``text`` as a person may be shown it: what ``check_name`` refuses in it is written as its number."""
-    if text.isprintable():  # none of these is; and that is quick to see
+    if text.isprintable():  # a fast path: no such character is printable
         return text
     return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text)

@@ -13,13 +13,13 @@ from collections.abc import Iterable
 
 def suggest_alike(name: str, others: Iterable[str]) -> str:
     """The end of a message that refuses ``name``: how to write the one that was probably meant, or nothing."""
-    meant = next((owner for owner in sorted(others) if owner != name and _read(owner) == _read(name)), None)
-    if meant is None:
-        return ""
-    return (
-        f". The names look the same but consist of different characters: write it as {json.dumps(meant)}, including "
-        "the quotes"
-    )
+    for other in sorted(others):
+        if other != name and _read(other) == _read(name):
+            return (
+                f". The names look the same but consist of different characters: write it as {json.dumps(other)}, "
+                "including the quotes"
+            )
+    return ""
 
 
 def _read(name: str) -> str:

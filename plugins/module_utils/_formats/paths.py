@@ -11,22 +11,20 @@ EVENTS = "events/"
 #: Every folder, in the order in which objects may appear: nothing comes before what it names or what forbids its use,
 #: and the event of what was done comes last.
 FOLDERS = (
-    *(
-        "sealed",
-        "shares",
-        "layered",
-        "signing",
-        "freezes",
-        "holds",
-        "destroyed",
-        "records",
-        "places",
-        "requests",
-        "decisions",
-        "approvals",
-        "lifts",
-        "deliveries",
-    ),
+    "sealed",
+    "shares",
+    "layered",
+    "signing",
+    "freezes",
+    "holds",
+    "destroyed",
+    "records",
+    "places",
+    "requests",
+    "decisions",
+    "approvals",
+    "lifts",
+    "deliveries",
     "deposits",
     "events",
 )
@@ -107,6 +105,9 @@ def freeze(key_id: str, number: int) -> str:
     return f"freezes/{key_id}/{number}"
 
 
+# The following objects are under freezes/ and signing/, which the policies of existing vault servers already cover.
+
+
 def ban(key_id: str) -> str:
     """This and the following are below ``freezes/``, which the policies of a vault server have always covered."""
     return f"freezes/ban/{key_id}"
@@ -128,12 +129,17 @@ def agent_state(agent_id: str, number: int) -> str:
     return f"freezes/agent/{agent_id}/{number}"
 
 
-#: Notes about keys in use, below ``signing/`` for the same reason.
-KNOWN_CERTIFICATES, REPLACED_KEYS, REVOKED = "signing/certificate/", "signing/replaced/", "signing/revoked/"
+#: The prefixes of the objects that record certificates in use, replaced keys and revoked certificates.
+KNOWN_CERTIFICATES = "signing/certificate/"
+REPLACED_KEYS = "signing/replaced/"
+REVOKED = "signing/revoked/"
 
 
 def hold(key_id: str, number: int) -> str:
     return f"holds/{key_id}/{number}"
+
+
+# The following objects are under destroyed/, where only the duties destroyer and migrator can create objects.
 
 
 def destroyed(key_id: str) -> str:

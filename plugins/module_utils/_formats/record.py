@@ -116,13 +116,25 @@ class Record:
 
 def dump(record: Record) -> bytes:
     """The canonical bytes of a record."""
-    value = {name: getattr(record, name) for name in _FIELDS if name not in ("public_key", "certificates", "groups")}
-    value["format"] = VERSION
-    if record.wrapping:
-        value.update(format=SECOND_VERSION, wrapping=record.wrapping)
-    value["public_key"] = canonical.encode(record.public_key)
-    value["certificates"] = [canonical.encode(certificate) for certificate in record.certificates]
-    value["groups"] = [_dump_group(group, bool(record.wrapping)) for group in record.groups]
+    from_token = bool(record.wrapping)
+    value = {
+        "format": VERSION,
+        "key_id": record.key_id,
+        "number": record.number,
+        "key_owner": record.key_owner,
+        "usage": record.usage,
+        "algorithm": record.algorithm,
+        "host": record.host,
+        "place": record.place,
+        "created": record.created,
+        "sealed_key": record.sealed_key,
+        "public_key": canonical.encode(record.public_key),
+        "certificates": [canonical.encode(certificate) for certificate in record.certificates],
+        "groups": [_dump_group(group, from_token) for group in record.groups],
+    }
+    if from_token:
+        value["format"] = SECOND_VERSION
+        value["wrapping"] = record.wrapping
     return canonical.dumps(value)
 
 
@@ -141,18 +153,29 @@ def parse(data: bytes) -> Record:
     check_digest(value["sealed_key"])
     times.parse(value["created"])
     _require(len(value["groups"]) >= 1, "there is no recovery group")
-    agent_fields = _TOKEN_AGENT if "wrapping" in value else _AGENT
-    _require(value.get("wrapping", _WRAPPINGS[0]) in _WRAPPINGS, "the wrapping is unknown")
+
+    agent_fields = _AGENT
+    if "wrapping" in value:
+        _require(value["wrapping"] in _WRAPPINGS, "the wrapping is unknown")
+        agent_fields = _TOKEN_AGENT
     groups = tuple(_parse_group(item, agent_fields) for item in value["groups"])
-    _require(len({group.kek_id for group in groups}) == len(groups), "two groups have the same KEK identifier")
-    members = {name: item for name, item in value.items() if name != "format"}
+    kek_ids = {group.kek_id for group in groups}
+    _require(len(kek_ids) == len(groups), "two groups have the same KEK identifier")
+
     return Record(
-        **{
-            **members,
-            "public_key": public_key,
-            "certificates": tuple(canonical.decode(item) for item in value["certificates"]),
-            "groups": groups,
-        }
+        key_id=value["key_id"],
+        number=value["number"],
+        key_owner=value["key_owner"],
+        usage=value["usage"],
+        algorithm=value["algorithm"],
+        public_key=public_key,
+        host=value["host"],
+        place=value["place"],
+        created=value["created"],
+        sealed_key=value["sealed_key"],
+        certificates=tuple(canonical.decode(item) for item in value["certificates"]),
+        groups=groups,
+        wrapping=value.get("wrapping", ""),
     )
 
 
@@ -174,31 +197,30 @@ def check_id(value: str, option: str) -> str:
     """Return a key ID or request ID that was given in an option, or raise OptionError with the option's name."""
     if "REDACTED" in value:
         raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
-    if not re.fullmatch("[0-9a-f]{64}", value):
-        source = (
-            "The playbook request prints the full ID, and so does agents once the request is approved"
-            if option == "request_id"
-            else "Full key IDs are in the audit's audit.json, and in the output of status with -e keyops_find=PREFIX"
-        )
-        raise OptionError(
-            f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. {source}"
-        )
-    return value
+    if re.fullmatch("[0-9a-f]{64}", value):
+        return value
+
+    if option == "request_id":
+        hint = "The playbook request prints the full ID, and so does agents once the request is approved"
+    else:
+        hint = "Full key IDs are in the audit's audit.json, and in the output of status with -e keyops_find=PREFIX"
+    raise OptionError(f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. {hint}")
 
 
 def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
-    agents = [
-        {
+    agents = []
+    for agent in group.agents:
+        members = {
             "name": agent.name,
             "agent_id": agent.agent_id,
             "share_digest": agent.share_digest,
             "share": agent.share,
             "encryption_certificate": canonical.encode(agent.encryption_certificate),
             "signing_certificate": canonical.encode(agent.signing_certificate),
-            **({"wrapping_certificate": canonical.encode(agent.wrapping_certificate)} if from_token else {}),
         }
-        for agent in group.agents
-    ]
+        if from_token:
+            members["wrapping_certificate"] = canonical.encode(agent.wrapping_certificate)
+        agents.append(members)
     return {"name": group.name, "threshold": group.threshold, "kek_id": group.kek_id, "agents": agents}
 
 
@@ -226,6 +248,6 @@ def _parse_agent(value: Any, agent_fields: dict[str, type]) -> RecordedAgent:
     )
 
 
-def _require(condition: bool, what: str) -> None:
+def _require(condition: bool, problem: str) -> None:
     if not condition:
-        raise FormatError(f"record: {what}")
+        raise FormatError(f"record: {problem}")

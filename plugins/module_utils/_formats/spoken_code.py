@@ -21,7 +21,11 @@ _FACTOR = 11
 
 def write(digest: str) -> str:
     """The code of a digest in hex."""
-    return " ".join(f"{int(digest[index * 4 : index * 4 + 4], 16) * _FACTOR:06d}" for index in range(_GROUPS))
+    groups = []
+    for index in range(_GROUPS):
+        hex_digits = digest[index * 4 : index * 4 + 4]
+        groups.append(f"{int(hex_digits, 16) * _FACTOR:06d}")
+    return " ".join(groups)
 
 
 def hash_agent(agent_id: str, signer_id: str) -> str:
@@ -36,7 +40,12 @@ def read(typed: str) -> str:
         return write(text)
     if not re.fullmatch(f"[0-9]{{{_GROUPS * _DIGITS}}}", text):
         raise FormatError(f"a code has {_GROUPS} groups of {_DIGITS} digits, and you typed {len(text)} characters")
+
     groups = [text[start : start + _DIGITS] for start in range(0, len(text), _DIGITS)]
-    if wrong := [str(number) for number, group in enumerate(groups, start=1) if int(group) % _FACTOR]:
-        raise FormatError(f"there is a mistake in group {' and '.join(wrong)}")
+    mistyped = []
+    for number, group in enumerate(groups, start=1):
+        if int(group) % _FACTOR != 0:
+            mistyped.append(str(number))
+    if mistyped:
+        raise FormatError(f"there is a mistake in group {' and '.join(mistyped)}")
     return " ".join(groups)

@@ -18,7 +18,8 @@ _MOMENT = re.compile("([1-9][0-9]{3})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}
 _SECONDS = {"min": 60, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 _MONTHS = {"mo": 1, "y": 12}
 UNITS = "min, h, d, w, mo or y"
-_PERIOD = re.compile(rf"([0-9]{{1,6}})({'|'.join((*_SECONDS, *_MONTHS))})")
+_UNIT_PATTERN = "|".join([*_SECONDS, *_MONTHS])
+_PERIOD = re.compile(rf"([0-9]{{1,6}})({_UNIT_PATTERN})")
 
 
 def now() -> datetime.datetime:
@@ -26,9 +27,10 @@ def now() -> datetime.datetime:
     return datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
 
 
-def write_time(moment: datetime.datetime) -> str:
+def write_time(time: datetime.datetime) -> str:
     """``moment`` (aware) as the formats write it."""
-    return f"{moment.astimezone(datetime.timezone.utc).replace(tzinfo=None).isoformat(timespec='seconds')}Z"
+    naive_utc = time.astimezone(datetime.timezone.utc).replace(tzinfo=None)
+    return f"{naive_utc.isoformat(timespec='seconds')}Z"
 
 
 def parse(value: str) -> datetime.datetime:
@@ -52,25 +54,27 @@ def is_period(value: str) -> bool:
     return bool(_PERIOD.fullmatch(value))
 
 
-@functools.lru_cache(maxsize=1024)  # an audit asks several times for the same key
+@functools.lru_cache(maxsize=1024)  # an audit repeats the same call for each key
 def find_period_end(start: datetime.datetime, period: str) -> datetime.datetime:
     """The moment when a period that begins at ``start`` is over. Months and years are those of the calendar."""
-    number, unit = _PERIOD.fullmatch(period).groups()  # type: ignore[union-attr]  # whoever took the text has seen it
+    number, unit = _PERIOD.fullmatch(period).groups()  # type: ignore[union-attr]  # the caller has validated it
     try:
         if unit in _SECONDS:
             return start + datetime.timedelta(seconds=int(number) * _SECONDS[unit])
         return _add_months(start, int(number) * _MONTHS[unit])
-    except (ValueError, OverflowError):  # the year 10000
+    except (ValueError, OverflowError):  # after the year 9999
         return datetime.datetime.max.replace(tzinfo=start.tzinfo)
 
 
 def _add_months(start: datetime.datetime, months: int) -> datetime.datetime:
     """The same day; for one that its month does not have, such as 29 February, the first of the next month."""
-    year, month = divmod(start.year * 12 + start.month - 1 + months, 12)
+    year, month_index = divmod(start.year * 12 + start.month - 1 + months, 12)
+    month = month_index + 1
     try:
-        return start.replace(year=year, month=month + 1)
+        return start.replace(year=year, month=month)
     except ValueError:
-        return start.replace(year=year, month=month + 2, day=1)  # December has every day, unless the year is too late
+        # December has every day, so it gets here only if the year is out of range.
+        return start.replace(year=year, month=month + 1, day=1)
 
 
 def parse_duration(value: str, option: str) -> datetime.timedelta:
@@ -80,7 +84,9 @@ def parse_duration(value: str, option: str) -> datetime.timedelta:
         OptionError: it is none, or longer than 90 days.
     """
     start = now()
-    length = find_period_end(start, value) - start if is_period(value) else None
+    length = None
+    if is_period(value):
+        length = find_period_end(start, value) - start
     if not length:
         raise OptionError(f"{option}: give a number followed by {UNITS}, for example 24h")
     if length > datetime.timedelta(days=90):

@@ -47,22 +47,23 @@ class NewFile:
 class Draft:
     """A file that is complete but for its name."""
 
-    def __init__(self, file: NewFile, folder: int, ids: tuple[int, int]) -> None:
+    def __init__(self, file: NewFile, directory: int, owner_ids: tuple[int, int]) -> None:
         self.file = file
-        self.folder = folder
+        self.folder = directory
         self.name = os.path.basename(file.path)
         self.hidden: str | None = None
         self.descriptor = self._open()
         try:
-            os.fchown(self.descriptor, *ids)
+            os.fchown(self.descriptor, *owner_ids)
             if file.inherits:
                 self._inherit()
             os.fchmod(self.descriptor, file.mode)
-            for piece in itertools.chain([file.content], file.more):
-                rest = memoryview(piece)
-                while rest:
-                    rest = rest[os.write(self.descriptor, rest) :]
-        except BaseException:  # whoever makes the pieces may fail in any way
+            for chunk in itertools.chain([file.content], file.more):
+                remaining = memoryview(chunk)
+                while remaining:
+                    written = os.write(self.descriptor, remaining)
+                    remaining = remaining[written:]
+        except BaseException:  # the producer of the chunks may raise anything
             self.close()
             raise
 
@@ -86,13 +87,14 @@ class Draft:
             # What file systems without nameless files answer (NFS, some overlays), and kernels that know none.
             if error.errno not in (errno.EOPNOTSUPP, errno.EISDIR, errno.ENOENT, errno.EINVAL):
                 raise
-        except AttributeError:
+        except AttributeError:  # os.O_TMPFILE exists only on Linux
             pass
         else:
             if os.path.exists(f"/proc/self/fd/{descriptor}"):
                 fcntl.flock(descriptor, fcntl.LOCK_EX)
                 return descriptor
             os.close(descriptor)
+
         self.hidden, descriptor = safe_directories.create_hidden(self.folder)
         return descriptor
 
@@ -109,11 +111,11 @@ class Draft:
     def rename(self) -> None:
         """Give it its name, whatever had it."""
         try:
-            hidden = self.hidden or safe_directories.make_hidden_name()
             if self.hidden is None:
-                self._link(hidden)
-                self.hidden = hidden
-            os.rename(hidden, self.name, src_dir_fd=self.folder, dst_dir_fd=self.folder)
+                temporary_name = safe_directories.make_hidden_name()
+                self._link(temporary_name)
+                self.hidden = temporary_name
+            os.rename(self.hidden, self.name, src_dir_fd=self.folder, dst_dir_fd=self.folder)
             self.hidden = None
         except OSError as error:
             raise explain_error(error, self.file.path) from error
@@ -135,23 +137,25 @@ class Draft:
 def drafts_of(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]]]:
     """The drafts of all files, on disk, and the descriptors of their folders."""
     with contextlib.ExitStack() as stack:
-        folders: dict[str, int] = {}
+        directories: dict[str, int] = {}
         drafts = []
         for file in files:
             parent = os.path.dirname(file.path)
-            if parent not in folders:
+            if parent not in directories:
                 safe_directories.make_missing(parent)
-                folders[parent] = stack.enter_context(safe_directories.opened(parent, to_write=True))
-                safe_directories.sweep(folders[parent])
-            ids = file_owners.find_owner_ids(file.owner, file.group)
+                directories[parent] = stack.enter_context(safe_directories.opened(parent, to_write=True))
+                safe_directories.sweep(directories[parent])
+
+            owner_ids = file_owners.find_owner_ids(file.owner, file.group)
             try:
-                draft = Draft(file, folders[parent], ids)
+                draft = Draft(file, directories[parent], owner_ids)
             except OSError as error:
                 raise explain_error(error, file.path) from error
             stack.callback(draft.close)
             drafts.append(draft)
+
         sync([draft.descriptor for draft in drafts])
-        yield drafts, list(folders.values())
+        yield drafts, list(directories.values())
 
 
 def sync(descriptors: list[int]) -> None:
@@ -165,6 +169,6 @@ def sync(descriptors: list[int]) -> None:
             os.fsync(descriptors[0])
         elif descriptors:
             with ThreadPoolExecutor(min(_SYNC_THREADS, len(descriptors))) as pool:
-                list(pool.map(os.fsync, descriptors))
+                list(pool.map(os.fsync, descriptors))  # reading the results raises their errors
     except OSError as error:
         raise explain_error(error, "the written files") from error

@@ -22,28 +22,30 @@ _KINDS = ("user.", "security.", "trusted.", _ACCESS, "system.nfs4_acl")
 #: These are made from a file's content: the kernel makes them anew.
 _OF_CONTENT = ("security.ima", "security.evm")
 
-#: The list's form in the kernel's interface: a version, then tag, rights and number of each entry.
-_VERSION, _ENTRY = struct.Struct("<I"), struct.Struct("<HHI")
+#: The kernel's encoding of an ACL: a version, then the tag, permissions and uid or gid of each entry.
+_VERSION = struct.Struct("<I")
+_ENTRY = struct.Struct("<HHI")
 _OWNER = 0x01
 _GROUP = 0x04
 _MASK = 0x10
 _OTHERS = 0x20
 
 
-def hand_on(old: int, new: int, mode: int) -> None:
+def hand_on(source: int, target: int, mode: int) -> None:
     """Give an open file the extended attributes of another one; ``mode`` is what it has, or is about to get.
 
     Raises:
         OSError: this process may not set one of them. Without it a service could lose its key unseen.
     """
-    before = _read(new)
-    wanted = _read(old)
-    if _ACCESS in before and _ACCESS not in wanted:
-        os.removexattr(new, _ACCESS)  # the folder's default list, which the old file did not have
-    for name, value in wanted.items():
+    existing = _read(target)
+    desired = _read(source)
+    if _ACCESS in existing and _ACCESS not in desired:
+        os.removexattr(target, _ACCESS)  # the directory's default ACL, which the source does not have
+
+    for name, value in desired.items():
         inherited = _set_mode(value, mode) if name == _ACCESS else value
-        if before.get(name) != inherited:
-            os.setxattr(new, name, inherited)
+        if existing.get(name) != inherited:
+            os.setxattr(target, name, inherited)
 
 
 def _read(file: int) -> dict[str, bytes]:
@@ -55,13 +57,22 @@ def _read(file: int) -> dict[str, bytes]:
         if error.errno not in (errno.ENOTSUP, errno.ENOSYS):
             raise
         return {}
-    return {name: os.getxattr(file, name) for name in names if name.startswith(_KINDS) and name not in _OF_CONTENT}
+
+    attributes = {}
+    for name in names:
+        if name.startswith(_KINDS) and name not in _OF_CONTENT:
+            attributes[name] = os.getxattr(file, name)
+    return attributes
 
 
-def _set_mode(access: bytes, mode: int) -> bytes:
+def _set_mode(acl: bytes, mode: int) -> bytes:
     """The list with these permission bits; as in chmod, those of the group are the mask of all but owner and others."""
-    entries = list(_ENTRY.iter_unpack(access[_VERSION.size :]))
-    masked = _MASK if any(tag == _MASK for tag, dummy, dummy2 in entries) else _GROUP
-    bits = {_OWNER: mode >> 6 & 7, masked: mode >> 3 & 7, _OTHERS: mode & 7}
-    packed = (_ENTRY.pack(tag, bits.get(tag, rights), number) for tag, rights, number in entries)
-    return access[: _VERSION.size] + b"".join(packed)
+    entries = list(_ENTRY.iter_unpack(acl[_VERSION.size :]))
+    has_mask = any(tag == _MASK for tag, _permissions, _entry_id in entries)
+    group_tag = _MASK if has_mask else _GROUP
+    mode_bits = {_OWNER: (mode >> 6) & 7, group_tag: (mode >> 3) & 7, _OTHERS: mode & 7}
+
+    updated = acl[: _VERSION.size]
+    for tag, permissions, entry_id in entries:
+        updated += _ENTRY.pack(tag, mode_bits.get(tag, permissions), entry_id)
+    return updated

@@ -39,8 +39,8 @@ _held: set[tuple[int, str]] = set()
 def hold(
     state_dir: str,
     subjects: Iterable[str],
-    patience: float,
-    blocked: Callable[[str, str], KeyopsError],
+    timeout: float,
+    build_error: Callable[[str, str], KeyopsError],
     prefix: str = "",
 ) -> Iterator[None]:
     """Let no other run with this state folder work on the same subjects meanwhile.
@@ -58,21 +58,23 @@ def hold(
         KeyopsError: from ``blocked``: another run holds a lock for too long.
         FileError: the state folder cannot be used.
     """
-    path = os.path.join(state_dir, "locks")
-    for private in (state_dir, path):
-        safe_directories.make_folder(private, 0o700)
-    with safe_directories.opened(path, to_write=True) as folder, contextlib.ExitStack() as locks:
+    locks_path = os.path.join(state_dir, "locks")
+    safe_directories.make_folder(state_dir, 0o700)
+    safe_directories.make_folder(locks_path, 0o700)
+
+    with safe_directories.opened(locks_path, to_write=True) as directory, contextlib.ExitStack() as locks:
         for subject in sorted(set(subjects)):
-            lock = _NamedLock(folder, path, prefix + hashlib.sha256(subject.encode()).hexdigest()[:32])
+            name = prefix + hashlib.sha256(subject.encode()).hexdigest()[:32]
+            lock = _NamedLock(directory, locks_path, name)
             if (os.getpid(), lock.path) in _held:
                 continue
-            if not _wait_for(lock.take, patience):
-                raise blocked(subject, lock.holder())
+            if not _wait_for(lock.take, timeout):
+                raise build_error(subject, lock.holder())
             locks.callback(lock.release)
         yield
 
 
-def lock_folders(folders: Sequence[int]) -> None:
+def lock_folders(directories: Sequence[int]) -> None:
     """Keep other runs from replacing or removing files in these open folders until their descriptors are closed.
 
     On a file system without locks on folders, the comparison with the old content is the only guard.
@@ -80,25 +82,32 @@ def lock_folders(folders: Sequence[int]) -> None:
     Raises:
         FileError: another process holds a lock for too long.
     """
-    # Two paths may lead to one folder; a second lock on it would wait for the first.
-    unique = dict(sorted((os.fstat(folder)[1:3], folder) for folder in folders)).values()
-    if not _wait_for(lambda: all(_lock_folder(folder) for folder in unique), _FOLDER_PATIENCE):
+    # Two paths may lead to one directory; a second lock on it would wait for the first.
+    by_inode = {}
+    for directory in sorted(directories):
+        status = os.fstat(directory)
+        by_inode[status.st_ino, status.st_dev] = directory
+
+    def lock_all() -> bool:
+        return all(_lock_folder(by_inode[inode]) for inode in sorted(by_inode))
+
+    if not _wait_for(lock_all, _FOLDER_PATIENCE):
         raise FileError("another process holds the lock on the key directory; try again later")
 
 
-def _wait_for(attempt: Callable[[], bool], patience: float) -> bool:
+def _wait_for(attempt: Callable[[], bool], timeout: float) -> bool:
     """Try again and again; whether it worked before so many seconds were over."""
-    end = time.monotonic() + patience
+    deadline = time.monotonic() + timeout
     while not attempt():
-        if time.monotonic() > end:
+        if time.monotonic() > deadline:
             return False
         time.sleep(_PAUSE)
     return True
 
 
-def _lock_folder(folder: int) -> bool:
+def _lock_folder(directory: int) -> bool:
     try:
-        fcntl.flock(folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     except OSError as error:
@@ -110,25 +119,27 @@ def _lock_folder(folder: int) -> bool:
 class _NamedLock:
     """A lock and its file."""
 
-    def __init__(self, folder: int, folder_path: str, name: str) -> None:
-        self._folder = folder
+    def __init__(self, directory: int, directory_path: str, name: str) -> None:
+        self._folder = directory
         self._name = name
         self._file = -1
-        self.path = f"{folder_path}/{name}"
+        self.path = f"{directory_path}/{name}"
 
     def take(self) -> bool:
         """Take it if it is free."""
+        flags = os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC
         try:
-            flags = os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC
             file = os.open(self._name, flags, 0o600, dir_fd=self._folder)
         except OSError as error:
             raise safe_directories.explain_error(error, self.path) from error
-        with contextlib.ExitStack() as unless_taken:
-            unless_taken.callback(os.close, file)
+
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(os.close, file)
             if not self._lock(file):
                 return False
-            unless_taken.pop_all()
-        with contextlib.suppress(OSError):  # a full disk: only those who wait miss the number
+            on_failure.pop_all()
+
+        with contextlib.suppress(OSError):  # on a full disk, waiting processes only miss the process ID
             os.ftruncate(file, 0)
             os.pwrite(file, b"%d\n" % os.getpid(), 0)
         self._file = file
@@ -142,11 +153,12 @@ class _NamedLock:
             raise FileError(f"{self.path} is not a regular file: remove it, and find out who created it")
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return os.path.samestat(status, os.stat(self._name, dir_fd=self._folder, follow_symlinks=False))
+            status_at_path = os.stat(self._name, dir_fd=self._folder, follow_symlinks=False)
         except (BlockingIOError, FileNotFoundError):
             return False
         except OSError as error:
             raise safe_directories.explain_error(error, self.path) from error
+        return os.path.samestat(status, status_at_path)
 
     def release(self) -> None:
         """Remove the file while the lock is held: whoever waits for it looks again."""
@@ -157,7 +169,9 @@ class _NamedLock:
 
     def holder(self) -> str:
         """Who holds it, as a message says it."""
-        number = ""
+        pid = ""
         with contextlib.suppress(OSError, ValueError), open(self.path, encoding="ascii") as file:
-            number = file.read(20).strip()
-        return f"process {number if number.isdigit() else 'unknown'} of this host, which holds {self.path}"
+            pid = file.read(20).strip()
+        if not pid.isdigit():
+            pid = "unknown"
+        return f"process {pid} of this host, which holds {self.path}"

@@ -24,14 +24,18 @@ def find_owner_ids(owner: str | None, group: str | None) -> tuple[int, int]:
     Raises:
         FileError: when there is no such user or group on this host.
     """
-    uid = -1 if owner is None else _number(owner, "owner", "user", lambda name: pwd.getpwnam(name).pw_uid)
-    gid = -1 if group is None else _number(group, "group", "group", lambda name: grp.getgrnam(name).gr_gid)
+    uid = -1
+    if owner is not None:
+        uid = _number(owner, "owner", "user", lambda name: pwd.getpwnam(name).pw_uid)
+    gid = -1
+    if group is not None:
+        gid = _number(group, "group", "group", lambda name: grp.getgrnam(name).gr_gid)
     return uid, gid
 
 
-def _number(name: str, option: str, kind: str, look_up: Callable[[str], int]) -> int:
+def _number(name: str, option: str, kind: str, get_id: Callable[[str], int]) -> int:
     try:
-        return look_up(name)
+        return get_id(name)
     except KeyError:
         if name.isascii() and name.isdigit() and int(name) < 2**32 - 1:
             return int(name)

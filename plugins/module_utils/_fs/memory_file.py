@@ -10,8 +10,9 @@ import contextlib
 import errno
 import os
 from collections.abc import Iterator
-from typing import Any
+from typing import BinaryIO
 
+#: MFD_CLOEXEC of memfd_create(2).
 _CLOSED_IN_PROGRAMS = 1
 
 
@@ -26,15 +27,17 @@ def create(name: str) -> int:
     # A Python that was built for older systems, like that of conda-forge, does not know what this one has.
     import ctypes
 
-    make = getattr(ctypes.CDLL(None, use_errno=True), "memfd_create", None)
-    descriptor: int = make(name.encode(), _CLOSED_IN_PROGRAMS) if make else -1
+    descriptor = -1
+    memfd_create = getattr(ctypes.CDLL(None, use_errno=True), "memfd_create", None)
+    if memfd_create:
+        descriptor = memfd_create(name.encode(), _CLOSED_IN_PROGRAMS)
     if descriptor < 0:
         raise OSError(ctypes.get_errno() or errno.ENOSYS, "this system does not support in-memory files")
     return descriptor
 
 
 @contextlib.contextmanager
-def opened(content: bytes) -> Iterator[Any]:
+def opened(content: bytes) -> Iterator[BinaryIO]:
     """A content for a program that reads files; open at its beginning."""
     with os.fdopen(create("content"), "w+b") as file:
         file.write(content)

@@ -59,12 +59,14 @@ def explain_error(error: OSError, path: str) -> FileError:
     """What ``error`` means for the user, with the remedy."""
     if error.errno in (errno.EACCES, errno.EPERM):
         return explain_denied(path)
-    return FileError(f"{path}: {_REMEDIES.get(error.errno or 0) or error.strerror}")
+    explanation = _REMEDIES.get(error.errno or 0, error.strerror)
+    return FileError(f"{path}: {explanation}")
 
 
 def explain_denied(path: str) -> FileError:
     """That this process may not use the path, with the remedy."""
-    return FileError(f"{path}: {_DENIED if os.geteuid() else _ROOT_DENIED}")
+    explanation = _ROOT_DENIED if os.geteuid() == 0 else _DENIED
+    return FileError(f"{path}: {explanation}")
 
 
 @contextlib.contextmanager
@@ -75,19 +77,26 @@ def opened(path: str, to_write: bool = False) -> Iterator[int]:
         FileMissing: it does not exist.
         FileError: it is no folder, not accessible, behind a link of another user, or (to write) open to everybody.
     """
+    access = os.O_RDONLY if to_write else _O_PATH
     try:
-        folder = _walk(path, os.O_RDONLY if to_write else _O_PATH)
+        directory = _walk(path, access)
     except FileNotFoundError as error:
         raise FileMissing(f"{path}: the directory does not exist; create it first") from error
     except OSError as error:
         raise explain_error(error, path) from error
+
     try:
-        mode = os.fstat(folder).st_mode
-        if to_write and mode & stat.S_IWOTH and not mode & stat.S_ISVTX:
+        mode = os.fstat(directory).st_mode
+        if to_write and _lets_anyone_rename(mode):
             raise FileError(f"{path}: the directory is world-writable; remove that permission (chmod o-w)")
-        yield folder
+        yield directory
     finally:
-        os.close(folder)
+        os.close(directory)
+
+
+def _lets_anyone_rename(mode: int) -> bool:
+    """Return whether a directory's mode is world-writable without the sticky bit."""
+    return bool(mode & stat.S_IWOTH) and not mode & stat.S_ISVTX
 
 
 def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
@@ -99,37 +108,43 @@ def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
     Raises:
         FileError: a folder is not there or not accessible, or the links end nowhere.
     """
-    way: dict[int, str] = {}
+    owners: dict[int, str] = {}
     try:
-        return _follow(path, flags, way), way
+        file = _follow(path, flags, owners)
     except FileNotFoundError as error:
         raise FileError(f"{path}: it is a dangling symbolic link; fix the link") from error
     except OSError as error:
         raise explain_error(error, path) from error
+    return file, owners
 
 
-def _follow(path: str, flags: int, way: dict[int, str]) -> int:
-    for dummy in range(_LINK_LIMIT):
+def _follow(path: str, flags: int, owners: dict[int, str]) -> int:
+    for _hop in range(_LINK_LIMIT):
         parent, name = os.path.split(path)
-        with _closing(_walk(parent, _O_PATH, way)) as folder:
-            owner, target = _read_link(name, folder)
+        with _closing(_walk(parent, _O_PATH, owners)) as directory:
+            owner, target = _read_link(name, directory)
             if target is None:
-                return os.open(name, flags | os.O_NOFOLLOW, dir_fd=folder)
-            way.setdefault(owner, name)
+                return os.open(name, flags | os.O_NOFOLLOW, dir_fd=directory)
+            owners.setdefault(owner, name)
             path = os.path.join(parent, target)
     raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
 
 
-def _read_link(name: str, folder: int) -> tuple[int, str | None]:
+def _read_link(name: str, directory: int) -> tuple[int, str | None]:
     """Owner and target of one and the same link; the target is None for any other file."""
+    target = None
     if hasattr(os, "O_PATH"):
-        with _closing(os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)) as link:
+        with _closing(os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)) as link:
             status = os.fstat(link)
-            return status.st_uid, os.readlink("", dir_fd=link) if stat.S_ISLNK(status.st_mode) else None
+            if stat.S_ISLNK(status.st_mode):
+                target = os.readlink("", dir_fd=link)
+        return status.st_uid, target
+
     # macOS. Only the owner of the link or of its directory, or a user who may write there, can replace it meanwhile.
-    status = os.lstat(name, dir_fd=folder)
-    target = os.readlink(name, dir_fd=folder) if stat.S_ISLNK(status.st_mode) else None
-    after = os.lstat(name, dir_fd=folder)
+    status = os.lstat(name, dir_fd=directory)
+    if stat.S_ISLNK(status.st_mode):
+        target = os.readlink(name, dir_fd=directory)
+    after = os.lstat(name, dir_fd=directory)
     if (after.st_ino, after.st_ctime_ns) != (status.st_ino, status.st_ctime_ns):
         raise OSError(errno.EAGAIN, "it changed while it was being read; run again")
     return status.st_uid, target
@@ -143,50 +158,56 @@ def _closing(descriptor: int) -> Iterator[int]:
         os.close(descriptor)
 
 
-def _walk(path: str, access: int, way: dict[int, str] | None = None) -> int:
+def _walk(path: str, access: int, owners: dict[int, str] | None = None) -> int:
     """The folder's descriptor; with ``way``, all links are followed, and who owns them and the folders is noted."""
     current = os.open("/", _O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        parts = deque(part for part in path.split("/") if part not in ("", "."))
-        links = 0
-        while parts:
-            part = parts.popleft()
-            status = os.stat(part, dir_fd=current, follow_symlinks=False)
+        components = deque(_split_path(path))
+        link_count = 0
+        while components:
+            name = components.popleft()
+            status = os.stat(name, dir_fd=current, follow_symlinks=False)
             if stat.S_ISLNK(status.st_mode):
-                links += 1
-                target = _link(part, current, status, links, path, way)
-                parts.extendleft(reversed([part for part in target.split("/") if part not in ("", ".")]))
+                link_count += 1
+                target = _link(name, current, status, link_count, path, owners)
+                components.extendleft(reversed(_split_path(target)))
                 if not target.startswith("/"):
                     continue
-                part = "/"
-                after = current
-            # O_NOFOLLOW: a component that became a link after the look above is an error, never followed.
-            after = os.open(part, _O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=current)
+                name = "/"
+
+            # With O_NOFOLLOW, a component that became a link after the check above is an error, and never followed.
+            child = os.open(name, _O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=current)
             os.close(current)
-            current = after
-            if way is not None:
-                _note_owner(way, part, os.fstat(current))
+            current = child
+            if owners is not None:
+                _note_owner(owners, name, os.fstat(current))
         return os.open(".", access | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=current)
     finally:
         os.close(current)
 
 
-def _note_owner(way: dict[int, str], name: str, status: os.stat_result) -> None:
-    way.setdefault(status.st_uid, name)
-    if status.st_mode & stat.S_IWOTH and not status.st_mode & stat.S_ISVTX:
-        way.setdefault(-1, name)
+def _split_path(path: str) -> list[str]:
+    return [name for name in path.split("/") if name not in ("", ".")]
 
 
-def _link(name: str, folder: int, status: os.stat_result, count: int, path: str, way: dict[int, str] | None) -> str:
-    if way is not None:
-        way.setdefault(status.st_uid, name)
+def _note_owner(owners: dict[int, str], name: str, status: os.stat_result) -> None:
+    owners.setdefault(status.st_uid, name)
+    if _lets_anyone_rename(status.st_mode):
+        owners.setdefault(-1, name)
+
+
+def _link(
+    name: str, directory: int, status: os.stat_result, link_count: int, path: str, owners: dict[int, str] | None
+) -> str:
+    if owners is not None:
+        owners.setdefault(status.st_uid, name)
     elif status.st_uid not in (0, os.geteuid()):
         raise FileError(
             f"{path}: the path component {name} is another user's symbolic link; give the real path of the directory"
         )
-    if count > _LINK_LIMIT:
+    if link_count > _LINK_LIMIT:
         raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
-    return os.readlink(name, dir_fd=folder)
+    return os.readlink(name, dir_fd=directory)
 
 
 def check_writable(path: str) -> None:
@@ -196,10 +217,12 @@ def check_writable(path: str) -> None:
     if not os.path.lexists(path):
         _predictions.presume(FileMissing(f"{path}: the directory does not exist; create it first"))
         return
-    with opened(path, to_write=True) as folder:
-        if os.fstatvfs(folder).f_flag & os.ST_RDONLY:
+
+    with opened(path, to_write=True) as directory:
+        if os.fstatvfs(directory).f_flag & os.ST_RDONLY:
             raise FileError(f"{path}: the file system is read-only; use another directory")
-        if not os.access(".", os.W_OK | os.X_OK, dir_fd=folder, effective_ids=os.access in os.supports_effective_ids):
+        effective_ids = os.access in os.supports_effective_ids
+        if not os.access(".", os.W_OK | os.X_OK, dir_fd=directory, effective_ids=effective_ids):
             raise explain_denied(path)
 
 
@@ -239,14 +262,15 @@ def make_folder(path: str, mode: int) -> None:
 
 
 def _make_folder(parent: str, name: str, mode: int) -> None:
-    with opened(parent, to_write=True) as folder:
+    with opened(parent, to_write=True) as directory:
         try:
             # Two runs at once may both find it missing; it is the same folder for both.
             with contextlib.suppress(FileExistsError):
-                os.mkdir(name, mode, dir_fd=folder)
-                with _closing(os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folder)) as created:
+                os.mkdir(name, mode, dir_fd=directory)
+                created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=directory)
+                with _closing(created):
                     _undo_umask(created, mode)
-            os.fsync(folder)
+            os.fsync(directory)
         except OSError as error:
             raise explain_error(error, os.path.join(parent, name)) from error
 
@@ -263,11 +287,12 @@ def make_hidden_name() -> str:
     return f".keyops-{secrets.token_hex(8)}.tmp"
 
 
-def create_hidden(folder: int) -> tuple[str, int]:
+def create_hidden(directory: int) -> tuple[str, int]:
     """Name and descriptor of a new temporary file, locked: ``sweep`` removes it when its writer has ended."""
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     while True:
         name = make_hidden_name()
-        file = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600, dir_fd=folder)
+        file = os.open(name, flags, 0o600, dir_fd=directory)
         fcntl.flock(file, fcntl.LOCK_EX)
         # Another run may have swept it away between these two lines.
         if os.fstat(file).st_nlink:
@@ -280,19 +305,19 @@ def is_leftover(name: str) -> bool:
     return _LEFTOVER.fullmatch(name) is not None
 
 
-def sweep(folder: int) -> None:
+def sweep(directory: int) -> None:
     """Remove the temporary files of writers that are dead: each living one holds a lock on its own file."""
-    for name in os.listdir(folder):
+    for name in os.listdir(directory):
         if is_leftover(name):
             # A file that another user made, or that its writer removes right now, is not ours to sweep.
             with contextlib.suppress(OSError):
-                _remove_unlocked(name, folder)
+                _remove_unlocked(name, directory)
 
 
-def _remove_unlocked(name: str, folder: int) -> None:
-    file = os.open(name, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=folder)
+def _remove_unlocked(name: str, directory: int) -> None:
+    file = os.open(name, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        os.unlink(name, dir_fd=folder)
+        os.unlink(name, dir_fd=directory)
     finally:
         os.close(file)

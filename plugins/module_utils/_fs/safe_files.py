@@ -80,11 +80,12 @@ def read_existing(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = Fa
     Raises:
         FileError: as ``read_file``, but for a missing file.
     """
-    # Public files: their links may be anybody's (certbot's live/ folder), and reading them redirects nothing.
-    parent, name = os.path.split(os.path.realpath(path) if follow_links else path)
+    # For public files, any user's link may be followed (certbot's live/ directory): reading them redirects nothing.
+    resolved_path = os.path.realpath(path) if follow_links else path
+    parent, name = os.path.split(resolved_path)
     try:
-        with safe_directories.opened(parent) as folder:
-            return _read_at(folder, name, path, limit)
+        with safe_directories.opened(parent) as directory:
+            return _read_at(directory, name, path, limit)
     except FileMissing:
         return None
 
@@ -99,14 +100,17 @@ def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
     """
     if not os.path.islink(path):
         return read_existing(path, limit)
-    file, way = safe_directories.open_behind_links(path, _READ)
+
+    file, path_owners = safe_directories.open_behind_links(path, _READ)
     with _closing(file):
-        owner = os.fstat(file).st_uid
-        for uid in way.keys() - {0, os.geteuid(), owner}:
+        file_owner = os.fstat(file).st_uid
+        untrusted = path_owners.keys() - {0, os.geteuid(), file_owner}
+        if untrusted:
+            uid = next(iter(untrusted))
             who = "everybody may write to" if uid < 0 else f"{_make_name(pwd.getpwuid, uid, 'pw_name')} owns"
             raise FileError(
-                f"{path}: this symbolic link could be redirected to another key, because {who} {way[uid]!r} on its "
-                "path. Give the path of the file itself, or let only root or the key's owner control that path"
+                f"{path}: this symbolic link could be redirected to another key, because {who} {path_owners[uid]!r} on "
+                "its path. Give the path of the file itself, or let only root or the key's owner control that path"
             )
         return _read_open(file, path, limit)
 
@@ -120,9 +124,11 @@ def write_new(files: Sequence[NewFile]) -> list[bool]:
     created: list[bool] = []
     for start in range(0, len(files), _BATCH):
         batch = files[start : start + _BATCH]
-        with drafts_of(batch) as (drafts, folders):
-            created += [draft.link() for draft in drafts]
-            sync(folders)
+        with drafts_of(batch) as (drafts, directories):
+            for draft in drafts:
+                was_created = draft.link()
+                created.append(was_created)
+            sync(directories)
     return created
 
 
@@ -135,7 +141,7 @@ def replace(file: NewFile) -> None:
     replace_all([file])
 
 
-def replace_all(files: Sequence[NewFile], seen: Sequence[ExistingFile | None] = ()) -> None:
+def replace_all(files: Sequence[NewFile], observed: Sequence[ExistingFile | None] = ()) -> None:
     """As ``replace``, for many files.
 
     Args:
@@ -146,16 +152,19 @@ def replace_all(files: Sequence[NewFile], seen: Sequence[ExistingFile | None] = 
         FileError: as ``write_new``, and when a file is not as it was seen; the files before it are replaced.
     """
     for start in range(0, len(files), _BATCH):
-        with drafts_of(files[start : start + _BATCH]) as (drafts, folders):
-            file_locks.lock_folders(folders)
-            for draft, before in zip(drafts, seen[start : start + _BATCH] or [None] * len(drafts)):
-                if seen:
-                    _check_unchanged(draft.folder, draft.name, draft.file.path, before)
+        with drafts_of(files[start : start + _BATCH]) as (drafts, directories):
+            file_locks.lock_folders(directories)
+            snapshots = observed[start : start + _BATCH]
+            if not snapshots:
+                snapshots = [None] * len(drafts)
+            for draft, snapshot in zip(drafts, snapshots):
+                if observed:
+                    _check_unchanged(draft.folder, draft.name, draft.file.path, snapshot)
                 draft.rename()
-            sync(folders)
+            sync(directories)
 
 
-def remove(path: str, seen: ExistingFile | None = None) -> None:
+def remove(path: str, observed: ExistingFile | None = None) -> None:
     """Remove the file, durably; it is no error when it is not there.
 
     Args:
@@ -166,14 +175,14 @@ def remove(path: str, seen: ExistingFile | None = None) -> None:
         FileError: it cannot be removed, or is not as it was seen.
     """
     parent, name = os.path.split(path)
-    with safe_directories.opened(parent, to_write=True) as folder:
-        file_locks.lock_folders([folder])
-        if seen is not None:
-            _check_unchanged(folder, name, path, seen)
+    with safe_directories.opened(parent, to_write=True) as directory:
+        file_locks.lock_folders([directory])
+        if observed is not None:
+            _check_unchanged(directory, name, path, observed)
         try:
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(name, dir_fd=folder)
-            os.fsync(folder)
+                os.unlink(name, dir_fd=directory)
+            os.fsync(directory)
         except OSError as error:
             raise explain_error(error, path) from error
 
@@ -187,15 +196,16 @@ def make_private_folder(path: str) -> None:
     safe_directories.make_folder(path, 0o700)
 
 
-def sweep_leftovers(folder: str) -> None:
+def sweep_leftovers(path: str) -> None:
     """Remove what killed runs left in the folder; a folder that cannot be written to has nothing of ours."""
-    with contextlib.suppress(FileError, OSError), safe_directories.opened(folder, to_write=True) as descriptor:
-        safe_directories.sweep(descriptor)
+    with contextlib.suppress(FileError, OSError), safe_directories.opened(path, to_write=True) as directory:
+        safe_directories.sweep(directory)
 
 
 def check_target(path: str, owner: str | None = None, group: str | None = None) -> None:
     """Raise FileError unless a file with this owner and group can be created here: before anything is changed."""
-    file_owners.check_may_give(*file_owners.find_owner_ids(owner, group))
+    uid, gid = file_owners.find_owner_ids(owner, group)
+    file_owners.check_may_give(uid, gid)
     safe_directories.check_writable(os.path.dirname(path))
     # Others replace files that they may not write to.
     if os.geteuid() == 0 and os.path.isfile(path) and not os.access(path, os.W_OK):
@@ -224,7 +234,10 @@ def choose_next_protection(
     if group is None and (is_root or existing.gid in (os.getegid(), *os.getgroups())):
         group = str(existing.gid)
     if mode is None:
-        mode = existing.mode if group else existing.mode & (0o707 | (existing.mode & 0o007) << 3)
+        mode = existing.mode
+        if not group:
+            allowed_group_bits = (mode & 0o007) << 3
+            mode &= 0o707 | allowed_group_bits
     return {"mode": mode, "owner": owner, "group": group}
 
 
@@ -237,12 +250,18 @@ def needs_attributes(existing: ExistingFile, mode: int | None, owner: str | None
     uid, gid = file_owners.find_owner_ids(owner, group)
     if mode in (None, existing.mode) and uid in (-1, existing.uid) and gid in (-1, existing.gid):
         return False
+
     # A second name may lie where another user put it: /etc/shadow must not change hands through a hard link.
     if existing.links != 1:
         raise FileError(f"{existing.path}: mode or owner differ, and the file has several hard links; remove them")
     if os.geteuid() not in (0, existing.uid):
         raise FileError(f"{existing.path}: mode or owner differ, and the file belongs to another user; use become")
-    file_owners.check_may_give(uid if uid != existing.uid else -1, gid if gid != existing.gid else -1)
+
+    if uid == existing.uid:
+        uid = -1
+    if gid == existing.gid:
+        gid = -1
+    file_owners.check_may_give(uid, gid)
     return True
 
 
@@ -257,30 +276,37 @@ def set_attributes(
         FileError: as ``needs_attributes``, and when another file has taken its place.
     """
     uid, gid = file_owners.find_owner_ids(owner, group)
-    mode = existing.mode if mode is None else mode
+    if mode is None:
+        mode = existing.mode
+
     parent, name = os.path.split(existing.path)
-    with safe_directories.opened(parent) as folder:
-        _check_unchanged(folder, name, existing.path, existing)
+    with safe_directories.opened(parent) as directory:
+        _check_unchanged(directory, name, existing.path, existing)
         try:
-            with _closing(os.open(name, _READ | os.O_NOFOLLOW, dir_fd=folder)) as file:
-                now = os.fstat(file)
-                if (now.st_nlink, now.st_uid) != (1, existing.uid):
+            with _closing(os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)) as file:
+                status = os.fstat(file)
+                if status.st_nlink != 1 or status.st_uid != existing.uid:
                     raise FileError(f"{existing.path}: another process changed it meanwhile; run again")
                 # Narrow first: at no moment does the new owner or group have the old, wider mode.
                 os.fchmod(file, mode & existing.mode)
                 os.fchown(file, uid, gid)
                 if like is not None:
-                    # Not at the top: most files are new.
-                    from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
-
-                    with safe_directories.opened(os.path.dirname(like)) as other:
-                        old = os.open(os.path.basename(like), _READ | os.O_NOFOLLOW, dir_fd=other)
-                    with _closing(old):
-                        extended_attributes.hand_on(old, file, mode)
+                    _copy_extended_attributes(like, file, mode)
                 os.fchmod(file, mode)
                 os.fsync(file)
         except OSError as error:
             raise explain_error(error, existing.path) from error
+
+
+def _copy_extended_attributes(source_path: str, target: int, mode: int) -> None:
+    # Imported lazily, because most files are new.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
+
+    parent, name = os.path.split(source_path)
+    with safe_directories.opened(parent) as directory:
+        source = os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)
+    with _closing(source):
+        extended_attributes.hand_on(source, target, mode)
 
 
 @contextlib.contextmanager
@@ -291,9 +317,9 @@ def _closing(descriptor: int) -> Iterator[int]:
         os.close(descriptor)
 
 
-def _read_at(folder: int, name: str, path: str, limit: int) -> ExistingFile | None:
+def _read_at(directory: int, name: str, path: str, limit: int) -> ExistingFile | None:
     try:
-        file = os.open(name, _READ | os.O_NOFOLLOW, dir_fd=folder)
+        file = os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -320,28 +346,31 @@ def _read_open(file: int, path: str, limit: int) -> ExistingFile:
 
 def _read_all(file: int, limit: int) -> bytes:
     chunks = []
-    rest = limit + 1
-    while rest:
-        chunk = os.read(file, rest)
+    remaining = limit + 1
+    while remaining:
+        chunk = os.read(file, remaining)
         if not chunk:
             break
         chunks.append(chunk)
-        rest -= len(chunk)
+        remaining -= len(chunk)
     return b"".join(chunks)
 
 
-def _check_unchanged(folder: int, name: str, path: str, seen: ExistingFile | None) -> None:
-    if _read_state(_read_at(folder, name, path, DEFAULT_LIMIT)) != _read_state(seen):
+def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFile | None) -> None:
+    current = _read_at(directory, name, path, DEFAULT_LIMIT)
+    if _read_state(current) != _read_state(observed):
         raise FileError(f"{path}: another process changed it meanwhile; run again")
 
 
 def _read_state(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:
     """What must be as it was seen. The protection too: what replaces the file has been given the one that was seen."""
-    return None if file is None else (hashlib.sha256(file.content).digest(), file.mode, file.uid, file.gid)
+    if file is None:
+        return None
+    return hashlib.sha256(file.content).digest(), file.mode, file.uid, file.gid
 
 
-def _make_name(look_up: Callable[[int], object], number: int, attribute: str) -> str:
+def _make_name(get_entry: Callable[[int], object], number: int, attribute: str) -> str:
     try:
-        return getattr(look_up(number), attribute)
+        return getattr(get_entry(number), attribute)
     except KeyError:
         return str(number)
