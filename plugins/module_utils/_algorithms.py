@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The table of algorithms: each type of key in one row, with what it can be used for and what makes it.
+"""The table of algorithms: one row for each key type, with its usages and its implementation.
 
-A new algorithm is a new row (docs/architecture.md, "Extending the collection"). Everything is an allow-list: a type
-without a row has no usage, so its keys are neither made nor archived.
+A new algorithm is a new row (docs/architecture.md, "Extending the collection"). The table is an allow-list: a type
+without a row has no usage, so its keys are neither generated nor archived.
 
-cryptography is loaded only where a key is made or read: options need nothing but the words.
+cryptography is imported only when a key is generated or read, because options need only the names.
 """
 
 from __future__ import annotations
@@ -41,16 +41,16 @@ XDH = "xdh"
 
 @dataclass(frozen=True)
 class Algorithm:
-    """One type of key.
+    """One key type: a row of the table of algorithms.
 
     Attributes:
-        word: in options and results.
-        oid: of the curve; of a type without parameters (RFC 8410), its own.
-        usages: that a key can have; none for types that are only read, to be refused by their names.
-        library: what cryptography calls the curve, or what the names of its classes of keys begin with.
-        hash: what a key signs with, of its own strength (NIST SP 800-57 Part 1, table 2); none where it has its own.
-        parameters: EC_PARAMS in hex (PKCS#11 section 6.3) where tokens have such keys: the one to write, and other
-            forms that are read.
+        word: The name in options and results.
+        oid: The OID of the curve, or of the key type if it has no curve parameter.
+        usages: The possible usages; empty for types that are read only to be refused by name.
+        library: cryptography's name of the curve, or the prefix of its key classes.
+        hash: The signature hash of matching strength (NIST SP 800-57 Part 1, table 2); empty if the scheme fixes it.
+        parameters: EC_PARAMS in hex (PKCS#11 section 6.3), if tokens support the type. The first form is written, and
+            all are read.
         signature_scheme: How a key signs; empty if it cannot. A signing key proves possession with a signature.
         challenge: How a key for a nonsigning usage proves possession; empty if it cannot.
         for_agents: Whether recovery agents may have such keys. This is part of the stored formats.
@@ -69,16 +69,16 @@ class Algorithm:
     signs_possession_statements: bool = False
 
     def curve(self) -> Any:
-        """cryptography's object of the curve."""
+        """Return cryptography's object for this elliptic curve."""
         return getattr(import_module(f"{_LIBRARY}.ec"), self.library)()
 
     def keys(self, visibility: str) -> Any:
-        """cryptography's class of ``Private`` or ``Public`` keys; not for the row of a single curve."""
+        """Return cryptography's class of ``Private`` or ``Public`` keys. The row of a named curve has none."""
         module = import_module(f"{_LIBRARY}.{self.word}")
         return getattr(module, f"{self.library}{visibility}Key")
 
 
-#: RSA keys of every size. The size is part of their word (``rsa-3072``) and determines their hash.
+#: RSA keys of every size. The size is part of their name (``rsa-3072``) and determines their hash.
 RSA = Algorithm(
     "rsa",
     "1.2.840.113549.1.1.1",
@@ -153,14 +153,14 @@ USUAL = {
 
 
 def find_by_word(name: str) -> Algorithm | None:
-    """Return the row of an algorithm name such as ``rsa-3072``, or None if it has none."""
+    """Return the algorithm with a name such as ``rsa-3072``, or None if it is unknown."""
     if name.startswith("rsa-"):
         return RSA
     return BY_WORD.get(name)
 
 
 def find_by_key(key: Any, visibility: str) -> Algorithm | None:
-    """Return the row of a key object, or None if its type has none.
+    """Return the algorithm of a key object, or None if its type is unknown.
 
     Args:
         key: A key of cryptography, or a token key that is registered as one (_tokens/card.py).
@@ -183,27 +183,27 @@ def find_signature_scheme(key: Any, visibility: str) -> str:
 
 
 def usages_of(name: str) -> tuple[str, ...]:
-    """The usages that a key of this type can have; none for types that nothing here can open or verify.
+    """Return the usages that keys of the named algorithm can have; unsupported algorithms have none.
 
-    RSA keys of any size have theirs, since old messages are read with old keys.
+    RSA keys of any size have usages, because old messages are decrypted with old keys.
     """
     algorithm = find_by_word(name)
     return algorithm.usages if algorithm else ()
 
 
 def list_fitting(usage: str) -> str:
-    """The algorithms whose keys can have the usage, for a message."""
+    """Return the names of the algorithms that support a usage, separated by commas."""
     return ", ".join(name for name in ALGORITHMS if usage in usages_of(name))
 
 
 def find_usage_of_type(name: str) -> str | None:
-    """The usage that the type alone states: X25519 and X448 keys can do nothing but agree on keys (RFC 7748)."""
+    """Return the algorithm's usage if it has exactly one, as X25519 and X448 do (RFC 7748), or else None."""
     usages = usages_of(name)
     return usages[0] if len(usages) == 1 else None
 
 
 def find_nonsigning_usage(name: str) -> str | None:
-    """The one usage under which a key of this type can be archived, if it has one."""
+    """Return ``key_transport`` or ``key_agreement``, whichever the algorithm supports, or None."""
     for usage in usages_of(name):
         if usage in NONSIGNING:
             return usage
@@ -211,7 +211,7 @@ def find_nonsigning_usage(name: str) -> str | None:
 
 
 def choose_signature_hash(name: str) -> str | None:
-    """The hash that keys of this type sign with; None where the type has its own."""
+    """Return the name of the hash that keys of this algorithm sign with, or None if there is none to choose."""
     if name.startswith("rsa-"):
         bits = int(name[len("rsa-") :])
         if bits <= 3072:
@@ -225,14 +225,14 @@ def choose_signature_hash(name: str) -> str | None:
 
 
 def can_only_agree(name: str) -> bool:
-    """Whether keys of this type can sign nothing, not even a request for their own certificate."""
+    """Return whether the algorithm supports only key agreement, so that a key cannot even sign its own CSR."""
     return usages_of(name) == _AGREEMENT
 
 
 def can_only_sign(name: str) -> bool:
-    """Whether keys of this type can sign and nothing else (FIPS 186-5, FIPS 204, FIPS 205, RFC 8032, RFC 4055).
+    """Return whether the algorithm supports only signatures (FIPS 186-5, FIPS 204, FIPS 205, RFC 8032, RFC 4055).
 
-    ML-DSA and SLH-DSA keys may come by name or, where no library knows them, by their OID in NIST's sigAlgs arc.
+    If no library knows an ML-DSA or SLH-DSA key, its name is its OID in NIST's sigAlgs arc.
     """
     if name in ("dsa", "rsassa-pss") or usages_of(name) == SIGNING:
         return True
@@ -240,7 +240,7 @@ def can_only_sign(name: str) -> bool:
 
 
 def check_new(name: str, usage: str) -> None:
-    """Raise AlgorithmError unless keys of this algorithm can be made for this usage."""
+    """Raise AlgorithmError unless keys of the named algorithm can be generated for this usage."""
     if name not in ALGORITHMS:
         raise AlgorithmError(f"algorithm: {name!r} is unknown; choose one of {', '.join(ALGORITHMS)}")
     if usage not in USAGES:
@@ -252,7 +252,7 @@ def check_new(name: str, usage: str) -> None:
 
 
 def _can_prove_possession(name: str, usage: str) -> bool:
-    """Return whether such a key could enter the signing register or, for a nonsigning usage, the archive."""
+    """Return whether the algorithm has a proof of possession, which the signing register and the archive require."""
     algorithm = find_by_word(name)
     if algorithm is None:
         return False
@@ -262,7 +262,7 @@ def _can_prove_possession(name: str, usage: str) -> bool:
 
 
 def check_usage(usage: str, name: str) -> None:
-    """Raise AlgorithmError unless an existing key of this type can have the usage (docs/reference/usage.md)."""
+    """Raise AlgorithmError unless an existing key of this algorithm can have the usage (docs/reference/usage.md)."""
     usages = usages_of(name)
     if usage not in usages:
         hint = f"it can have {', '.join(usages)}" if usages else "it can have none of the five usages"

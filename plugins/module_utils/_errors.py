@@ -2,34 +2,30 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One tree of errors, grouped by whose fault it is.
+"""The tree of errors, grouped by cause.
 
-Every error has a class of its own where a caller, a test or a playbook may want to tell it apart; nobody matches
-message texts. A message names the option or the object and the remedy, and never holds a secret.
+An error has its own class if a caller, a test or a playbook may need to distinguish it; no code matches message texts.
+A message names the option or the object and the remedy, and never contains a secret.
 
-The thin layers (``_module.py`` on a host, ``lifecycle_action.py`` on the controller) turn a ``KeyopsError`` into one
-failed task result with ``msg`` and ``error_class``.
+``_module.py`` on a host and ``lifecycle_action.py`` on the controller turn a ``KeyopsError`` into a failed task result
+with ``msg`` and ``error_class``.
 """
 
 from __future__ import annotations
 
 import sys
 
-#: Import errors of libraries that this process wanted; ``require_libraries`` turns them into one clear error.
+#: The failed imports of this process, which ``require_libraries`` reports as one error.
 _missing_libraries: list[ImportError] = []
 
 
 def note_missing_library(error: ImportError) -> None:
-    """Remember that a library is missing; the module reports it before it does anything (see require_libraries)."""
+    """Record a failed import, so that ``require_libraries`` reports it before the module starts its work."""
     _missing_libraries.append(error)
 
 
 def require_libraries() -> None:
-    """Raise MissingLibrary if any import that this process has made failed.
-
-    Raises:
-        MissingLibrary: with the names of the libraries and how to install them.
-    """
+    """Raise MissingLibrary, with installation instructions, if a library could not be imported."""
     if _missing_libraries:
         names = sorted({(error.name or str(error)).split(".")[0] for error in _missing_libraries})
         raise MissingLibrary(names)
@@ -77,10 +73,7 @@ class MissingLibrary(HostError):
     """A required Python library is missing or too old."""
 
     def __init__(self, names: list[str] | str) -> None:
-        """
-        Args:
-            names: as they are imported; or the message of such an error, with something put in front.
-        """
+        """Build the message from the libraries' import names, or use a string as the complete message."""
         if isinstance(names, str):
             super().__init__(names)
             return

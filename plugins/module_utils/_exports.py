@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What this host exported to where: one file per destination below the state folder, with public facts only.
+"""This host's export history: one file of public facts for each destination, in the state directory.
 
-It is how a file is known again that cannot be opened here any more (its password was generated, or it is sealed to its
-owner), and how a key is known that has left its station since. It is written before the file that it tells of: of a
-file it keeps the two newest versions, so that a kill between the two leaves none that is unknown. Older ones stay until
-the vault has their events, though without a vault not without end.
+The history identifies an exported file that this host cannot decrypt (its password was generated, or it is encrypted
+to its owner), and a key that has since been removed from this host. It is written before the exported file and keeps
+the two newest versions, so that a crash between the two writes leaves no unknown file. Older versions are kept until
+the vault has logged them, up to a size limit.
 """
 
 from __future__ import annotations
@@ -35,22 +35,22 @@ _MADE = {
 }
 _KEY = {"key": str, "key_id": str}
 _KEPT = 2
-#: Bytes of the older ones that no vault's log has yet, half of what is read: without a vault no event is ever written.
+#: The limit in bytes for older versions that are not logged yet. Without a vault, they never are.
 _LARGEST = safe_files.DEFAULT_LIMIT // 2
 
 
 @dataclass(frozen=True)
 class Made:
-    """One version of what was exported.
+    """One version of an export.
 
     Attributes:
-        digest: SHA-256 of the file; empty for a key on a token.
-        facts: public facts (_export/export_sources.py).
+        digest: The SHA-256 digest of the file; empty for a key on a token.
+        facts: The public facts (_export/export_sources.py).
         keys: ``{"key", "key_id"}`` of each key.
-        password_digest: SHA-256 of the message with its password, or empty.
-        pending: base64 of that message, as long as the vault does not have it; ciphertext.
-        told: whether the vault's log has the event of it.
-        created: when.
+        password_digest: The SHA-256 digest of the encrypted message with the file's password, or empty.
+        pending: That message in base64, until the vault has stored it.
+        told: Whether the export is in the vault's event log.
+        created: The time of the export.
     """
 
     digest: str
@@ -63,11 +63,11 @@ class Made:
 
 
 def read(state_dir: str, dest: str) -> tuple[Made, ...]:
-    """What is known of a destination, the newest last.
+    """Return the recorded versions of the export to a destination, oldest first.
 
     Raises:
-        StateError: there is a file and it does not have its form.
-        FileError: it cannot be read.
+        StateError: The history file is invalid.
+        FileError: The history file cannot be read.
     """
     path = _make_path(state_dir, dest)
     existing = safe_files.read_existing(path)
@@ -81,11 +81,9 @@ def read(state_dir: str, dest: str) -> tuple[Made, ...]:
 
 
 def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
-    """SHA-256 of every file that this host is known to have exported, wherever it lies now.
+    """Yield the SHA-256 digest of every file that this host is known to have exported.
 
-    Args:
-        state_dir: the state folder.
-        problems: gets one sentence for each note that cannot be read.
+    A message for each unreadable history file is appended to ``problems``.
     """
     directory = os.path.join(state_dir, "exports")
     try:
@@ -111,6 +109,7 @@ def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
 
 
 def _load(path: str, content: bytes) -> dict[str, Any]:
+    """Parse a file of the export history, or raise StateError if it is invalid."""
     try:
         history = canonical.load_object(content, _FORMAT, _FIELDS)
         for version in history["made"]:
@@ -123,10 +122,10 @@ def _load(path: str, content: bytes) -> dict[str, Any]:
 
 
 def write(state_dir: str, dest: str, versions: tuple[Made, ...]) -> None:
-    """Keep the newest versions, and those whose events the vault does not have yet, durably.
+    """Store a destination's export history: the newest versions, and older ones that the vault has not logged.
 
     Raises:
-        FileError: the state folder cannot be used.
+        FileError: The state directory cannot be used.
     """
     safe_files.make_private_folder(os.path.join(state_dir, "exports"))
     kept = _list_unlogged(versions)
@@ -136,7 +135,7 @@ def write(state_dir: str, dest: str, versions: tuple[Made, ...]) -> None:
 
 
 def _list_unlogged(versions: tuple[Made, ...]) -> list[Made]:
-    """Of the versions before the newest those without an event, as many of the latest as are kept."""
+    """Return the older export versions that the vault has not logged, dropping the oldest above the size limit."""
     kept: list[Made] = []
     size = 0
     for version in reversed(versions[:-_KEPT]):

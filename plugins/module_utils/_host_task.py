@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The input and output of a flow, whether Ansible or ``keyops-agent`` runs it."""
+"""The input and output of a flow (a module's host side), whether Ansible or ``keyops-agent`` runs it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class HostTask(Generic[OptionsT_co]):
 
     Attributes:
         params: The validated options, including secrets.
-        check_mode: Whether to predict changes instead of making them.
+        check_mode: Whether to predict changes instead of applying them.
         step: The name of the step that the controller requests, or None for the default step.
         relay: The JSON value that the controller sent for this step. Read it with ``read_relay``.
     """
@@ -33,7 +33,7 @@ class HostTask(Generic[OptionsT_co]):
     relay: object = field(default=None, repr=False)
 
     def read_relay(self, step: Step[RequestT, Any, Any]) -> RequestT:
-        """Return the controller's relay with the type that the step declares; nothing is validated."""
+        """Return the data that the controller sent, cast to the step's request type; nothing is validated."""
         return cast(RequestT, self.relay)
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Options without their secrets, for everything that people see: results, messages, logs (docs/adr/0006)."""
+"""Remove secrets from options before they appear in results, messages or logs (docs/adr/0006)."""
 
 from __future__ import annotations
 
@@ -12,20 +12,19 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
-#: Characters of a value that a message shows.
+#: The number of characters of a value that a message shows.
 _SHOWN = 80
 
-#: What stands in place of a secret in everything that is returned.
+#: The replacement for a secret in everything that is returned.
 MASK = "VALUE_SPECIFIED_IN_NO_LOG_PARAMETER"
 
 
 def mask(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
-    """A copy of ``params`` without secrets: every option that the spec marks ``no_log`` is replaced by MASK.
+    """Return a copy of ``params`` in which every ``no_log`` option is replaced by MASK, or by an empty container.
 
-    Whole values are replaced, never substrings: a short secret would otherwise make holes in key IDs and base64, and
-    show itself by them. A container under a ``no_log`` option becomes an empty one of its type. So is everything that
-    the spec does not describe, because a secret may be in it: options with a mistyped name, and texts in the place of
-    dictionaries (``keys: ['key=/a passphrase=b']``).
+    Whole values are replaced, never substrings: a short secret would leave gaps in key IDs and base64, which would
+    reveal it. Anything that the spec does not describe is masked too, because it may contain a secret: misspelt
+    options, and strings where dictionaries are expected (``keys: ['key=/a passphrase=b']``).
     """
     masked = {}
     for name, value in params.items():
@@ -34,11 +33,12 @@ def mask(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
 
 
 def show_name(name: object) -> str:
-    """An option's name in a message. In ``{token:abc}``, without a space, YAML takes the value for part of the name."""
+    """Return an option's name for a message, without a value that YAML took for part of it, as in ``{token:abc}``."""
     return re.sub(r"(?s)[:=\s].+", ":... (write 'name: value', with a space)", str(name))
 
 
 def _mask_option(option: ArgumentSpec, value: object) -> object:
+    """Return one option's value without secrets, including those in its suboptions."""
     if value is None:
         return None
     if option.get("no_log"):
@@ -61,7 +61,7 @@ def _mask_suboptions(spec: ArgumentSpec, value: object) -> object:
 
 
 def _remove_material(value: object) -> object:
-    """What no option of ours takes, and what is pasted into the wrong one: a private key, a PIN in a key's URI."""
+    """Mask strings that contain a PEM private key or a PIN in a URI, which a user may paste into any option."""
     if isinstance(value, dict):
         return {name: _remove_material(item) for name, item in value.items()}
     if isinstance(value, (list, tuple)):
@@ -72,7 +72,7 @@ def _remove_material(value: object) -> object:
 
 
 def show(value: object) -> str:
-    """A value in a message, as it was typed; without what may be a secret, and no longer than a line."""
+    """Quote a value for a message, shortened to one line, and masked if it contains a private key or a PIN."""
     text = str(_remove_material(str(value)))
     if len(text) > _SHOWN:
         text = f"{text[:_SHOWN]}..."
@@ -80,14 +80,14 @@ def show(value: object) -> str:
 
 
 def find_secrets(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, object]]:
-    """Name and value of every secret that is given. Those in a ``no_log`` dictionary have a spec of their own."""
+    """Yield the name and value of every ``no_log`` option that is set, except dictionaries, which have other specs."""
     for name, option, value in _walk_values(spec, params):
         if option.get("no_log") and option.get("type") != "dict":
             yield name, value
 
 
 def _walk_values(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], object]]:
-    """Name, spec and value of every option that is given, with those in suboptions."""
+    """Yield the dotted name, spec and value of every option and suboption that is set."""
     for name, option in spec.items():
         value = params.get(name)
         if value is not None:

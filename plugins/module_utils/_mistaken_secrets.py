@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Passphrases, PINs and credentials that nobody has meant:
+"""Detect passphrases, PINs and credentials that are almost certainly unintended:
 
-- with a line break, which ``echo`` and YAML's ``|`` put behind a text unseen, and nobody can type;
-- with a blank at the end, which comes out of a spreadsheet, and nobody sees;
-- the word None, which Ansible takes for what was typed when there is no terminal, and anybody would try first.
+- with a line break, which ``echo`` and YAML's ``|`` append invisibly, and which cannot be typed;
+- with trailing whitespace, which is copied unnoticed from a spreadsheet;
+- the text None, which Ansible uses as a prompt's answer when there is no terminal, and an attacker would try first.
 
-A key that is encrypted so does not open with the passphrase that its owner knows. So nothing new gets such a secret.
-What has one already still opens, and every task says so.
+The owner of a key that is encrypted with such a secret does not know the real passphrase, so nothing new is protected
+with one. Existing keys can still be decrypted, and every task warns.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ _NONE = "it is the word None, which Ansible substitutes for a prompt's answer wh
 
 
 def has_line_break(secret: object) -> bool:
-    """Whether the text has a line break anywhere."""
+    """Return whether the secret is a string that contains a line break."""
     return isinstance(secret, str) and ("\n" in secret or "\r" in secret)
 
 
 def _find_mistake(secret: object) -> tuple[str, str] | None:
-    """What is wrong with a secret, and what to do; None when nothing is."""
+    """Return the description and remedy of an evident mistake in a secret, or None."""
     if has_line_break(secret):
         return _CAUSE, _REMEDY
     if isinstance(secret, str) and secret != secret.rstrip(" \t\u00a0"):
@@ -43,7 +43,7 @@ def _find_mistake(secret: object) -> tuple[str, str] | None:
 
 
 def refuse_new(option: str, secret: str | None) -> None:
-    """Raise OptionError when something new would be protected by such a secret."""
+    """Raise OptionError if a new secret has a line break or trailing whitespace, or is the text None."""
     mistake = _find_mistake(secret)
     if mistake:
         cause, remedy = mistake
@@ -51,13 +51,13 @@ def refuse_new(option: str, secret: str | None) -> None:
 
 
 def refuse_in_header(option: str, secret: str | None) -> None:
-    """Raise OptionError for a credential that HTTP cannot carry; its library would quote it."""
+    """Raise OptionError if a credential has a line break: the HTTP library would reject it and quote it."""
     if has_line_break(secret):
         raise OptionError(f"{option}: {_CAUSE}, and cannot be sent in an HTTP header; {_REMEDY}")
 
 
 def make_warnings(spec: ArgumentSpec, params: dict[str, Any]) -> list[str]:
-    """One for every option whose secret has one; it is used as it is."""
+    """Return a warning for each secret option with an evident mistake, such as a line break."""
     secrets = dict(_masking.find_secrets(spec, params))
     warnings = []
     for name, secret in secrets.items():

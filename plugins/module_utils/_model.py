@@ -2,10 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The frozen dataclasses that the stages hand on to each other.
+"""The frozen dataclasses that are passed between stages.
 
-None of them holds private key material, except ``PrivateKey``, whose repr shows none of it. Everything here may
-be logged, returned or stored, but for that one.
+Only ``PrivateKey`` holds private key material, which its repr omits. The others may be logged, returned or stored.
 """
 
 from __future__ import annotations
@@ -16,12 +15,12 @@ from typing import Any
 
 @dataclass(frozen=True)
 class KeyReference:
-    """Where one private key lives: an absolute file path, or an object on a token (see _keys/reference.py).
+    """The location of a private key: an absolute file path, or an object on a token (see _keys/reference.py).
 
     Attributes:
-        text: the reference as the user wrote it; a URI holds no PIN.
-        path: absolute path of the file; empty for a key on a token.
-        uri: the ``_tokens.uri.TokenUri`` of a key on a token, with library, token and label; None for a file.
+        text: The reference as the user wrote it; a URI contains no PIN.
+        path: The absolute path of the file; empty for a key on a token.
+        uri: The ``_tokens.uri.TokenUri`` of a key on a token, with library, token and label; None for a file.
     """
 
     text: str
@@ -31,12 +30,11 @@ class KeyReference:
 
 @dataclass(frozen=True)
 class PrivateKey:
-    """A private key in memory, in the one form in which it is written and sealed.
+    """A private key in memory, in the only encoding in which it is written and sealed.
 
     Attributes:
-        pkcs8: DER PrivateKeyInfo, version 0 ("v1", RFC 5208), with the usage attribute when the usage is bound.
-        facts: its public facts.
-        signing_proof: a new signing key's own statement that it was made to sign (signing_proof.py), or None.
+        pkcs8: The DER PrivateKeyInfo, version 0 ("v1", RFC 5208), with the usage attribute if the usage is bound.
+        signing_proof: A new signing key's own statement that it was generated to sign (signing_proof.py), or None.
     """
 
     pkcs8: bytes = field(repr=False)
@@ -49,15 +47,15 @@ class KeyFacts:
     """The public facts of one private key.
 
     Attributes:
-        key_id: lower-case hex SHA-256 of the DER SubjectPublicKeyInfo.
-        algorithm: one word as in the option: ``rsa-3072``, ``ec-p256``, ``ed25519``, ``x25519``; other types by their
-            plain name (``dsa``, ``rsassa-pss``, ``ec-secp256k1``).
-        public_key: DER SubjectPublicKeyInfo.
-        bound_usage: the usage that the key carries inside itself, or None; ``conflict`` for an attribute that does not
-            bind it to exactly one usage (see _keys/usage_attribute.py): then no usage fits.
+        key_id: The SHA-256 digest of the DER SubjectPublicKeyInfo, in lower-case hex.
+        algorithm: The name as in the option (``rsa-3072``, ``ec-p256``, ``ed25519``, ``x25519``), or the common name
+            of another type (``dsa``, ``rsassa-pss``, ``ec-secp256k1``).
+        public_key: The DER SubjectPublicKeyInfo.
+        bound_usage: The usage that is stored in the key, or None. ``conflict``, which matches no usage, means that the
+            attribute does not name exactly one (see _keys/usage_attribute.py).
         container: ``pkcs8``, ``encrypted-pkcs8``, ``traditional`` (PKCS#1, SEC1, DSA), ``pkcs12`` or ``openssh``.
-        allows_everything: another program has marked it for both signing and encryption, which is no evidence of
-            what it was used for. ``bound_usage`` is then None for a file, and ``signature`` on a token.
+        allows_everything: Whether another program marked the key for both signing and encryption, which is no evidence
+            of its actual use. ``bound_usage`` is then None for a file, and ``signature`` on a token.
     """
 
     key_id: str
@@ -70,13 +68,13 @@ class KeyFacts:
 
 @dataclass(frozen=True)
 class Receipt:
-    """What the host keeps after archiving.
+    """The host's evidence that a key was archived.
 
     Attributes:
-        key_id, usage: of the archived key.
-        sealed_key: SHA-256 hex of the sealed key's DER.
-        log_number, log_digest: the event log's head that the writer saw.
-        place: the key reference where the key belongs; empty if nowhere; None in a version 1 receipt.
+        sealed_key: The SHA-256 digest of the sealed key's DER, in hex.
+        log_number: The number of the latest event in the vault's log when the key was archived.
+        log_digest: The digest of that event.
+        place: The location at which the key is expected; empty if there is none; None in a version 1 receipt.
     """
 
     key_id: str

@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The one thin layer between Ansible and the flows on a host: builds AnsibleModule, calls one flow, maps the result.
+"""The thin layer between Ansible and a flow (a module's host side): build AnsibleModule, run the flow, map the result.
 
 Invariants:
 
-- A flow's result holds no secret, so nothing in it is masked: Ansible's own masking replaces every substring that
-  equals a secret argument and so destroys key IDs and base64. ``invocation`` is masked here, by whole values.
-- What the module writes to the host's system log is masked in the same way. Ansible's masking misses passphrases with
-  quotes or backslashes there, and shows short ones by the holes they leave.
-- What is returned carries a digest, which the action verifies: if anything on the way rewrites it, it is refused.
-- A ``KeyopsError`` becomes one sentence and its class. Anything else is a defect: its class and place are reported,
-  never its message or its variables, which could hold material.
+- A flow's result contains no secret, so it is not masked: Ansible's masking replaces every substring that equals a
+  secret argument, which destroys key IDs and base64. ``invocation`` is masked here, by whole values.
+- The entry in the host's system log is masked in the same way. There, Ansible's masking misses passphrases with quotes
+  or backslashes, and reveals short ones by the gaps that they leave.
+- The result carries a digest, which the action verifies, so a result that was rewritten in transit is refused.
+- A ``KeyopsError`` is reported with its message and class. Any other exception is a defect: its class and source line
+  are reported, but never its message or variables, which could contain key material.
 - The process leaves no core dump.
 """
 
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 
 
 class _Module(AnsibleModule):
-    """An Ansible module that logs its invocation as it returns it: without secrets."""
+    """An Ansible module that masks secrets in the system log as it does in its result."""
 
     params: dict[str, Any]
 
@@ -57,18 +57,17 @@ class _Module(AnsibleModule):
 
 
 def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyFlowResult], **kwargs: object) -> None:
-    """Run one flow as an Ansible module and exit.
+    """Run the function ``flow`` as an Ansible module, and exit.
 
     Args:
-        argument_spec: of the module; ``step`` and ``relay`` are added here.
-        flow: the process on this host.
-        kwargs: further arguments of AnsibleModule (``mutually_exclusive`` and the like).
+        argument_spec: The module's options; ``step`` and ``relay`` are added here.
+        kwargs: Further arguments of AnsibleModule, such as ``mutually_exclusive``.
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     atexit.register(gc.freeze)  # skip garbage collection at exit
     spec = {**argument_spec, **_options.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
-    # From here on only this file builds the result, without secrets: see above.
+    # Disable Ansible's masking; see the invariants above.
     module.no_log_values.clear()
     if module.check_mode:
         _predictions.begin()
@@ -89,7 +88,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
 
 
 def controller_only(argument_spec: ArgumentSpec) -> None:
-    """Be a module whose action plugin does all the work: where it gets as far as a host, it fails and says why."""
+    """Fail with an explanation, because a module that only its action plugin implements has reached a host."""
     module = AnsibleModule(argument_spec=argument_spec, supports_check_mode=True)
     module.fail_json(
         msg="This module runs only on the controller, and its action plugin was not found there. Install the "
@@ -99,12 +98,12 @@ def controller_only(argument_spec: ArgumentSpec) -> None:
 
 
 def digest_of(results: object, relay: object) -> str:
-    """The digest that goes with what a host returns."""
+    """Return the digest with which the controller detects that a host's result was altered in transit."""
     return canonical.hash_bytes(json.dumps([results, relay], sort_keys=True).encode())
 
 
 def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult | dict[str, Any]:
-    """The flow's result, or ``msg`` and ``error_class`` of its failure."""
+    """Run a module's host side and return its result, or ``msg`` and ``error_class`` if it raises an exception."""
     try:
         require_libraries()
         return _vault_match.run_guarded(flow, task)
@@ -133,5 +132,6 @@ def _make_returned(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
 
 
 def _mask_invocation(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
+    """Return the module's options without secrets and without the internal options ``step`` and ``relay``."""
     masked = _masking.mask(spec, params)
     return {name: value for name, value in masked.items() if name not in _options.STEP}

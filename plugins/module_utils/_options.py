@@ -13,7 +13,7 @@ _importing.compile_less(getattr(__spec__, "loader", None))  # modules import thi
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES
 
-#: Taken out by the action before anything reaches a host, as is every option with these suboptions (vaults_in).
+#: The action removes every option with these suboptions before it calls a host (``list_vaults``).
 VAULT = {
     "vault": {
         "type": "dict",
@@ -43,10 +43,10 @@ VAULT = {
     }
 }
 
-#: An ACME server, as the controller reaches it.
+#: How the controller connects to an ACME server.
 _ACME_SERVER = {"directory": {"type": "str", "required": True}, "ca_cert": {"type": "path"}}
 
-#: The settings of an issuer of the kind acme, for modules that run on the controller only.
+#: The settings of an ACME issuer, for modules that run only on the controller.
 ACME: ArgumentSpec = {
     "acme": {
         "type": "dict",
@@ -66,12 +66,12 @@ ACME: ArgumentSpec = {
     }
 }
 
-#: Taken out by the action: hosts never see it.
+#: The action removes this option before it calls a host.
 POLICY: ArgumentSpec = {"policy": {"type": "raw"}}
 
 STATE_DIR = {"state_dir": {"type": "path"}}
 
-#: A folder on the controller; see _approvals/request_files.py.
+#: A directory on the controller; see _approvals/request_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 
 EXPECTED_HEADS: ArgumentSpec = {
@@ -111,10 +111,10 @@ RECOVERY_GROUPS: ArgumentSpec = {
     "minimum_threshold": {"type": "int", "default": 2},
 }
 
-#: The groups of all hosts, for modules that only compare the vault with them.
+#: The recovery groups of all hosts, for modules that only compare the vault with them.
 PRESENT_GROUPS: ArgumentSpec = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
 
-#: Of modules that take keys out of use.
+#: The options of modules that take keys out of use.
 REVOCATIONS: ArgumentSpec = {
     "reason": {"type": "str", "required": True},
     "revoked": {"type": "list", "elements": "dict", "default": []},
@@ -142,7 +142,7 @@ AGENT_KEYS: ArgumentSpec = {
     **POST_QUANTUM_KEY,
 }
 
-#: The agent who takes another agent's place, as in a recovery group.
+#: The agent who replaces another one, with the same suboptions as in a recovery group.
 SUCCESSOR = {
     "successor": {
         "type": "dict",
@@ -151,10 +151,10 @@ SUCCESSOR = {
     }
 }
 
-#: Internal: which part of the work the action asks for, and what it relays.
+#: Internal options: the step that the action requests, and its data as JSON.
 STEP = {"step": {"type": "str"}, "relay": {"type": "str"}}
 
-#: One key that exists already, with its passphrase.
+#: The location and passphrase of a key.
 EXISTING_KEY = {
     "key": {"type": "str", "required": True, "no_log": False},
     "passphrase": {"type": "str", "no_log": True},
@@ -176,7 +176,7 @@ CA = {
     "crl_days": {"type": "int", "default": 30},
 }
 
-#: What signed_certificates takes.
+#: The options of signed_certificates.
 SIGNING_CA: ArgumentSpec = {
     **CA,
     "requests": {"type": "list", "elements": "str", "required": True},
@@ -188,7 +188,7 @@ SIGNING_CA: ArgumentSpec = {
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
 }
 
-#: What vault_certificates takes.
+#: The options of vault_certificates.
 PKI_ENGINE: ArgumentSpec = {
     **VAULT,
     "mount": {"type": "str", "default": "pki"},
@@ -197,7 +197,7 @@ PKI_ENGINE: ArgumentSpec = {
     "days": {"type": "int"},
 }
 
-#: What a certificate request says beside its key's usage.
+#: The content of a CSR, apart from the key usage.
 REQUESTED = {
     "subject": {"type": "raw"},
     "subject_alt_name": {"type": "list", "elements": "str", "default": []},
@@ -214,7 +214,7 @@ REQUESTED = {
     },
 }
 
-#: The same for keys that sign, too.
+#: The content of a CSR, including the options that only signing keys have.
 REQUESTED_BY_SIGNER = {
     **REQUESTED,
     "certificate_authority": {"type": "bool", "default": False},
@@ -226,7 +226,7 @@ REQUESTED_BY_SIGNER = {
     },
 }
 
-#: What private_key takes for a key on a token.
+#: The suboptions of private_key for a key on a token.
 KEY_ON_TOKEN = {
     "pin": {"type": "str", "no_log": True},
     "archive": {"type": "str", "choices": ["required", "possible", "never"], "default": "possible"},
@@ -236,7 +236,7 @@ KEY_ON_TOKEN = {
     "sealed": {"type": "bool", "default": True},
 }
 
-#: What private_key takes.
+#: The keys of private_key.
 NEW_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
@@ -274,7 +274,7 @@ _ARCHIVE_SETTINGS: ArgumentSpec = {
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
 }
 
-#: What key_archive takes beside vault, groups, policy and state.
+#: The options of key_archive, apart from vault, groups, policy and state.
 ARCHIVED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
@@ -434,7 +434,7 @@ REQUESTED_KEYS: ArgumentSpec = {
     },
 }
 
-#: The keys of key_certificate. The action removes ``issuer`` before anything reaches a host.
+#: The keys of key_certificate. The action removes ``issuer`` before it calls a host.
 CERTIFIED_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
@@ -460,7 +460,7 @@ CERTIFIED_KEYS: ArgumentSpec = {
     },
 }
 
-#: The option of provisioned_keys that has the keys of each of these modules.
+#: By module, the option of provisioned_keys that lists its keys.
 KEYS_OF = {
     "private_key": "generate",
     "key_archive": "archive",
@@ -475,7 +475,7 @@ def _build_optional_keys(spec: ArgumentSpec) -> dict[str, object]:
     return {**spec["keys"], "required": False, "default": []}
 
 
-#: What provisioned_keys takes beside vault, groups, policy and state.
+#: The options of provisioned_keys, apart from vault, groups, policy and state.
 PROVISIONED_KEYS: ArgumentSpec = {
     **_ARCHIVE_SETTINGS,
     KEYS_OF["private_key"]: _build_optional_keys(NEW_KEYS),
@@ -485,7 +485,7 @@ PROVISIONED_KEYS: ArgumentSpec = {
     KEYS_OF["key_services"]: _build_optional_keys(SERVED_KEYS),
 }
 
-#: In place of those lists. The controller makes them of it, so a host gets neither ``keys`` nor ``issuer``.
+#: The alternative to those lists. The controller expands it into them, so a host gets neither ``keys`` nor ``issuer``.
 DECLARED_KEYS: ArgumentSpec = {
     "keys": {"type": "list", "elements": "dict", "no_log": True},
     "issuer": {"type": "dict", "no_log": True},
@@ -494,5 +494,5 @@ DECLARED_KEYS: ArgumentSpec = {
 
 
 def list_vaults(spec: ArgumentSpec) -> list[str]:
-    """The options that name a vault, in their order: the controller takes them out before anything reaches a host."""
+    """Return the names of the options that configure a vault, in order. They are never sent to a host."""
     return [name for name, option in spec.items() if option.get("options") == VAULT["vault"]["options"]]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What differs between the systems that the collection runs on."""
+"""Differences between the systems that the collection runs on."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ NO_PKCS1 = "this host's OpenSSL refuses RSA PKCS#1 v1.5 encryption, as it does i
 
 
 def count_cores() -> int:
-    """How many cores this process may use. macOS has no CPU affinity."""
+    """Return the number of CPU cores that this process may use."""
     if hasattr(os, "sched_getaffinity"):  # macOS has no CPU affinity
         return len(os.sched_getaffinity(0))
     return os.cpu_count() or 1

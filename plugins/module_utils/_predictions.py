@@ -2,25 +2,27 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What an earlier task of the same play makes, such as a folder or a user: in check mode it is not there yet.
+"""Tolerate missing prerequisites in check mode.
 
-Outside of check mode that is an error. A check run takes it for granted, and warns.
+A directory or user that an earlier task of the play creates does not exist yet in check mode. Its absence is then a
+warning instead of an error.
 """
 
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 
+#: The warnings as an ordered set, or None outside check mode.
 _state: dict[str, dict[str, None] | None] = {"warnings": None}
 
 
 def begin() -> None:
-    """From now on, this process only predicts."""
+    """Enter check mode: from now on, missing prerequisites cause warnings instead of errors."""
     _state["warnings"] = {}
 
 
 def presume(error: KeyopsError) -> None:
-    """Raise the error, unless this process only predicts."""
+    """Raise the error about a missing prerequisite; in check mode, record a warning instead."""
     warnings = _state["warnings"]
     if warnings is None:
         raise error
@@ -28,5 +30,5 @@ def presume(error: KeyopsError) -> None:
 
 
 def make_warnings() -> list[str]:
-    """Each thing that was presumed, once."""
+    """Return one warning for each missing prerequisite that check mode has tolerated."""
     return list(_state["warnings"] or ())

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Receipts: what the host keeps after archiving (docs/formats.md), one file per key ID below the state folder.
+"""Receipts: the host's evidence of archiving (docs/formats.md), one file per key ID in the state directory.
 
-They hold public facts only, yet decide whether a key may be removed: so the folder is 0700, the files are 0600, and
-a receipt that does not have its one form is an error and never "no receipt".
+They contain only public facts, but decide whether a key may be removed. The directory therefore has mode 0700 and the
+files 0600, and a malformed receipt is an error, never "no receipt".
 
-A receipt also says where its key belongs, so a host recognises a lost key under any inventory name and without a vault.
+A receipt also has its key's location, so a host recognises a lost key under any inventory name and without a vault.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _NAME = re.compile(r"[0-9a-f]{64}\.json")
 
 
 def choose_state_dir(option: str | None) -> str:
-    """Where the state lies: where the option ``state_dir`` says, or root's for the host, a user's below the home."""
+    """Return the state directory: the option's value, or else the default for root or for the current user."""
     if option:
         return option
     if os.geteuid() == 0:
@@ -40,11 +40,11 @@ def choose_state_dir(option: str | None) -> str:
 
 
 def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
-    """This host's receipt of the key, or None when there is none.
+    """Return this host's archive receipt for a key, or None if it has none.
 
     Raises:
-        StateError: there is one and it is not valid.
-        FileError: it cannot be read.
+        StateError: The receipt is invalid.
+        FileError: The receipt cannot be read.
     """
     path = _make_path(state_dir, key_id)
     existing = safe_files.read_existing(path)
@@ -61,7 +61,7 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
 
 
 def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
-    """Every receipt of this host, also of keys that are gone; and one sentence for each that cannot be read."""
+    """Return all valid receipts of this host, even those of removed keys, and a message for each unreadable one."""
     directory = os.path.join(state_dir, "receipts")
     try:
         names = sorted(os.listdir(directory))
@@ -86,11 +86,11 @@ def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
 
 
 def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
-    """Write the receipts durably, each in place of an older one of the same key.
+    """Write the receipts durably, replacing older receipts of the same keys.
 
     Raises:
-        FileError: the state folder cannot be used.
-        FormatError: a receipt has a value that its format does not allow.
+        FileError: The state directory cannot be used.
+        FormatError: A receipt has an invalid value.
     """
     if not receipts:
         return
@@ -103,14 +103,14 @@ def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
 
 
 def normalize_place(key: str) -> str:
-    """The canonical spelling of a key reference. A URI is left as it is."""
+    """Return the canonical form of a key's path. A PKCS#11 URI is returned unchanged."""
     if not key.startswith("/"):
         return key
     return "/" + os.path.normpath(key).lstrip("/")
 
 
 def find_expected(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
-    """For each of these key references that a receipt names, the ID of the key archived from there last."""
+    """Map each of these key locations that a receipt names to the ID of the key last archived from there."""
     oldest_first = sorted(receipts, key=lambda receipt: receipt.log_number)
     key_ids = {receipt.place: receipt.key_id for receipt in oldest_first}
 
@@ -122,7 +122,7 @@ def find_expected(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str,
 
 
 def read_expected(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
-    """``find_expected`` over all valid receipts, which are read only if there is a key to look up."""
+    """Read this host's receipts, and map these key locations to the IDs of the keys last archived from there."""
     if not keys:
         return {}
     receipts, _problems = read_all(state_dir)
@@ -130,7 +130,7 @@ def read_expected(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
 
 
 def relocate(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
-    """Store where each receipt's key belongs from now on; an empty reference means nowhere."""
+    """Store a new key location in each receipt; an empty location means that the key is expected nowhere."""
     changed = {}
     for receipt, key in moves:
         if not receipt:
@@ -142,6 +142,7 @@ def relocate(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> Non
 
 
 def _load(content: bytes) -> Receipt:
+    """Parse a receipt of either format version."""
     # Canonical JSON sorts members, so the format comes first.
     if content.startswith(f'{{"format":"{_WITH_PLACE}"'.encode()):
         members = canonical.load_object(content, _WITH_PLACE, {**_FIELDS, "place": str})
@@ -152,6 +153,7 @@ def _load(content: bytes) -> Receipt:
 
 
 def _dump(receipt: Receipt) -> bytes:
+    """Serialize a receipt, in format version 2 if it has a key location."""
     members = {"format": _FORMAT}
     if receipt.place is not None:
         members["format"] = _WITH_PLACE
@@ -162,6 +164,7 @@ def _dump(receipt: Receipt) -> bytes:
 
 
 def _check(receipt: Receipt) -> None:
+    """Raise FormatError if a receipt has a malformed digest or a negative event number."""
     for value in (receipt.key_id, receipt.sealed_key, receipt.log_digest):
         if not _DIGEST.fullmatch(value):
             raise FormatError("a key ID or digest in the receipt is not 64 hex digits")
@@ -170,7 +173,7 @@ def _check(receipt: Receipt) -> None:
 
 
 def _make_path(state_dir: str, key_id: str) -> str:
-    # The key ID becomes a file name: nothing else than a digest may.
+    # The key ID becomes a file name, so it must be a digest.
     if not _DIGEST.fullmatch(key_id):
         raise StateError("a key ID is not 64 hex digits")
     return os.path.join(state_dir, "receipts", f"{key_id}.json")

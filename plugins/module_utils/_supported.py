@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The versions that the collection was tested with; supported.md has them for people, and a test compares the two.
+"""The versions that the collection was tested with. A test compares them with supported.md.
 
-Another version is no error: it is remarked, in the same words each time, so that Ansible shows them once.
+Another version causes a warning, always with the same text, so that Ansible shows it only once.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ import platform
 import re
 import sys
 
-#: Oldest and newest. A part that is left out may be any: 51 stands for 51.0.1 too.
+#: The oldest and newest versions. An omitted part matches any number: 51 includes 51.0.1.
 HOSTS = {"Python": ("3.9", "3.14"), "cryptography": ("3.4.8", "51")}
 CONTROLLERS = {"Python": ("3.10", "3.14"), "cryptography": ("38", "51"), "hvac": ("2.4", "2.4")}
 
 
 def list_remarks(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
-    """What this process uses and was not tested, a sentence each; libraries that it did not load are not looked at."""
+    """Return a warning for each untested version of Python or a loaded library; ``side`` names the machine."""
     warnings = []
     for name, bounds in tested.items():
         warning = _remark(side, name, _read_version(name), bounds)
@@ -29,12 +29,14 @@ def list_remarks(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
 
 
 def _read_version(name: str) -> str:
+    """Return the version of Python or of a library, or an empty string if the library is not loaded."""
     if name == "Python":
         return platform.python_version()
     return getattr(sys.modules.get(name), "__version__", "")
 
 
 def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
+    """Return a warning if a version is outside the tested range, or else an empty string."""
     oldest = _read_numbers(bounds[0])
     newest = _read_numbers(bounds[1])
     installed = _read_numbers(version)

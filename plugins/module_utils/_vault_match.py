@@ -6,7 +6,7 @@
 
 The controller wraps the first call of a task in the step ``match_vault`` (plugin_utils/_archive/vault_guard.py). The
 wrapped step runs only if the host has no receipts, or if one of them names an archive that the vault has. Otherwise
-nothing is changed, and the controller receives the log heads of the receipts to decide.
+nothing is changed, and the controller decides from the event log heads in the receipts.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_m
 STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
 UNMATCHED: Final = "unmatched_heads"
-#: Heads in one reply: the oldest, which a restored backup may have, and the newest, which a new vault may have.
+#: The limit for one reply. It keeps the oldest heads (for a restored backup) and the newest (for a new vault).
 MOST_HEADS = 1000
 
 
 def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult:
-    """Run a flow, unless the task is wrapped in ``match_vault`` and the receipts do not match."""
+    """Run a module's host side, unless the controller requests a vault check and the receipts name another vault."""
     if task.step != STEP:
         return flow(task)
     request = task.read_relay(MATCH_VAULT)
@@ -40,7 +40,10 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
 
 
 def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Sequence[str]]) -> list[tuple[int, str]]:
-    """Return the log heads that the receipts name, oldest first; none if a receipt names one of these archives."""
+    """Return the event log heads (number, digest) in this host's receipts, oldest first.
+
+    The list is empty if a receipt matches ``archives``, which maps key IDs to the digests of the vault's sealed keys.
+    """
     state_dir = _receipts.choose_state_dir(state_dir_option)
     if any(_has_receipt(state_dir, key_id, sealed_keys) for key_id, sealed_keys in archives.items()):
         return []
@@ -52,6 +55,7 @@ def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Se
 
 
 def _has_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> bool:
+    """Return whether this host has a valid receipt for the key that names one of these sealed key digests."""
     try:
         receipt = _receipts.read_receipt(state_dir, key_id)
     except StateError:  # a damaged receipt matches nothing; the flow that needs it reports it

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Canonical JSON (RFC 8785), as far as our formats use it: objects, lists, strings, integers, booleans and null.
+"""The subset of canonical JSON (RFC 8785) that our formats use: objects, lists, strings, integers, booleans and null.
 
-``loads`` accepts canonical bytes only, so one object has one digest. Floats are refused on both sides, and so are
-integers beyond 2**53 - 1, which RFC 8785 cannot represent exactly.
+``loads`` accepts only canonical bytes, so each object has exactly one digest. Floats are refused in both directions,
+and so are integers beyond 2**53 - 1, which RFC 8785 cannot represent exactly.
 """
 
 from __future__ import annotations
@@ -23,21 +23,17 @@ _LIMIT = 2**53 - 1
 
 
 def hash_bytes(data: bytes) -> str:
-    """SHA-256 of ``data`` in lower-case hex."""
+    """Return the SHA-256 digest in lower-case hex."""
     return hashlib.sha256(data).hexdigest()
 
 
 def encode(data: bytes) -> str:
-    """Standard base64 with padding, one line (RFC 4648 section 4)."""
+    """Return standard base64 with padding, on one line (RFC 4648 section 4)."""
     return base64.b64encode(data).decode("ascii")
 
 
 def decode(text: object) -> bytes:
-    """The bytes of strict standard base64.
-
-    Raises:
-        FormatError: on anything else.
-    """
+    """Decode strict standard base64, or raise FormatError."""
     try:
         return base64.b64decode(_decode_text(text), validate=True)
     except (ValueError, binascii.Error) as error:
@@ -45,10 +41,10 @@ def decode(text: object) -> bytes:
 
 
 def dumps(value: object) -> bytes:
-    """Canonical UTF-8 bytes of ``value``.
+    """Serialize a value as canonical JSON in UTF-8.
 
     Raises:
-        FormatError: for a type or number that the canonical form does not have.
+        FormatError: The value contains an unsupported type or number.
     """
     _check(value)
     try:
@@ -58,11 +54,7 @@ def dumps(value: object) -> bytes:
 
 
 def loads(data: bytes) -> Any:
-    """The value of canonical bytes.
-
-    Raises:
-        FormatError: when ``data`` is not JSON, or not in its one canonical form.
-    """
+    """Parse canonical JSON, or raise FormatError if the data is not JSON in its canonical form."""
     try:
         value = json.loads(data.decode("utf-8"))
         serialized = dumps(value)  # may raise RecursionError: newer Pythons parse deeper nesting than this handles
@@ -74,16 +66,15 @@ def loads(data: bytes) -> Any:
 
 
 def load_object(data: bytes, version: str, fields: Mapping[str, type]) -> dict[str, Any]:
-    """A canonical JSON object of one format: exactly ``fields`` with their types, and ``format`` equal to ``version``.
+    """Parse a canonical JSON object, and validate its format version and members.
 
     Args:
-        data: canonical bytes.
-        version: for example ``keyops-record/1``.
-        fields: name to Python type of every other member; all are required and no others are allowed.
+        version: The required value of the member ``format``, for example ``keyops-record/1``.
+        fields: The Python type of every other member. All are required, and no others are allowed.
 
     Raises:
-        UnknownVersion: when ``format`` is another one.
-        FormatError: for anything else that differs.
+        UnknownVersion: The object has another ``format``.
+        FormatError: The data is invalid in any other way.
     """
     value = loads(data)
     if not isinstance(value, dict):
@@ -95,7 +86,10 @@ def load_object(data: bytes, version: str, fields: Mapping[str, type]) -> dict[s
 
 
 def check_fields(value: Any, fields: Mapping[str, type], label: str) -> None:
-    """Raise FormatError unless ``value`` is an object with exactly these members and types (``bool`` is no ``int``)."""
+    """Raise FormatError unless ``value`` is a JSON object with exactly these members and types.
+
+    A ``bool`` does not count as an ``int``. ``label`` names the object in the message.
+    """
     if not isinstance(value, dict):
         raise FormatError(f"{label}: not an object")
     if value.keys() != fields.keys():
@@ -114,6 +108,7 @@ def _decode_text(value: object) -> str:
 
 
 def _check(value: object) -> None:
+    """Raise FormatError if a value, at any depth, cannot be serialized as canonical JSON."""
     if isinstance(value, dict):
         for name, item in value.items():
             # ASCII names only: their order by code unit (RFC 8785) and by code point (Python) is then the same.

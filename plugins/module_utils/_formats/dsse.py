@@ -4,9 +4,13 @@
 
 """Signed statements: DSSE envelopes (Dead Simple Signing Envelope, protocol version 1.0.2) with one signature.
 
-The signature algorithm follows from the key: RSA: RSASSA-PSS, SHA-256, 32-byte salt; P-256, P-384, P-521 and the
-brainpool curves: ECDSA with SHA-256, SHA-384, SHA-512 (DER); Ed25519, Ed448: themselves. ``keyid`` is the key ID of the
-signing key and only a hint: the verifier always brings the certificate it trusts.
+The key determines the signature algorithm:
+
+- RSA: RSASSA-PSS with SHA-256 and a 32-byte salt.
+- P-256, P-384, P-521 and the brainpool curves: ECDSA (DER) with SHA-256, SHA-384 or SHA-512.
+- Ed25519 and Ed448: EdDSA.
+
+``keyid`` is the signing key's ID, and only a hint: the verifier always supplies the certificate that it trusts.
 """
 
 from __future__ import annotations
@@ -31,10 +35,10 @@ except ImportError as error:
 
 
 def sign(payload: bytes, payload_type: str, private_key: Any) -> bytes:
-    """The canonical envelope of ``payload``, signed by a cryptography private key object.
+    """Sign a payload with a private key object of cryptography, and return the DSSE envelope as canonical JSON.
 
     Raises:
-        OptionError: when the key's type cannot sign.
+        OptionError: The key's type cannot sign.
     """
     message = _encode_for_signing(payload_type, payload)
     signature = _sign(private_key, message)
@@ -50,21 +54,21 @@ def sign(payload: bytes, payload_type: str, private_key: Any) -> bytes:
 
 
 def payload_of(envelope: bytes, payload_type: str) -> bytes:
-    """The payload of an envelope of this type, NOT verified: only to learn which certificate to verify with.
+    """Return a DSSE envelope's payload WITHOUT verifying it. Use it only to find the certificate to verify with.
 
     Raises:
-        FormatError: when it is no envelope of this type with one signature.
+        FormatError: The data is not an envelope of this type with one signature.
     """
     payload, _signature = _parse(envelope, payload_type)
     return payload
 
 
 def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> bytes:
-    """The payload of an envelope whose signature verifies with a cryptography public key object.
+    """Verify a DSSE envelope with a public key object of cryptography, and return its payload.
 
     Raises:
-        FormatError: when it is no envelope of this type with one signature.
-        SignatureInvalid: when the signature is not by that key over that payload and type.
+        FormatError: The data is not an envelope of this type with one signature.
+        SignatureInvalid: This key did not sign this payload and type.
     """
     payload, signature = _parse(envelope, payload_type)
     try:
@@ -75,6 +79,7 @@ def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> byte
 
 
 def _parse(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
+    """Return the payload and signature of a DSSE envelope of this type, or raise FormatError."""
     value = canonical.loads(envelope)
     canonical.check_fields(value, {"payload": str, "payloadType": str, "signatures": list}, "envelope")
     if value["payloadType"] != payload_type:
@@ -88,12 +93,13 @@ def _parse(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
 
 
 def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:
+    """Return the bytes that are signed: DSSE's pre-authentication encoding (PAE)."""
     encoded_type = payload_type.encode("utf-8")
     return b"DSSEv1 %d %b %d %b" % (len(encoded_type), encoded_type, len(payload), payload)
 
 
 def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...] | None:
-    """Return what the key's ``sign`` or ``verify`` takes after the message, or None if its type cannot sign.
+    """Return the padding and hash arguments of a key's ``sign`` and ``verify``, or None if its type cannot sign.
 
     Raises:
         OptionError: The key is on a curve that has no hash.

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Why a key is frozen: the format of ``freezes/<key ID>/<n>`` (docs/formats.md).
+"""The format of a freeze, which blocks the recovery of an archived key: ``freezes/<key ID>/<n>`` (docs/formats.md).
 
-A freeze that cannot be read is one all the same: otherwise whoever can corrupt or misname an object could thaw a key.
+An unreadable freeze still counts. Otherwise an attacker who can corrupt or misname an object could unfreeze a key.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _FIELDS = {"key_id": str, "number": int, "state": str, "reason": str, "evidence"
 
 @dataclass(frozen=True)
 class Freeze:
-    """Why one key is frozen; the members are those of the format."""
+    """A block on the recovery of one key, with its reason. The fields are the members of the stored format."""
 
     key_id: str
     number: int
@@ -33,17 +33,17 @@ class Freeze:
 
     @property
     def is_readable(self) -> bool:
-        """Whether the object was a freeze; one that was none holds as well."""
+        """Whether the stored object could be parsed. An unreadable one blocks the key's recovery too."""
         return bool(self.created)
 
 
 def dump(freeze: Freeze) -> bytes:
-    """The object's canonical bytes."""
+    """Serialize a freeze (a block on a key's recovery) as canonical JSON."""
     return canonical.dumps({"format": VERSION, **asdict(freeze)})
 
 
 def parse(key_id: str, number: int, content: bytes) -> Freeze:
-    """The freeze of these bytes; for anything else a freeze that says what was found."""
+    """Parse a stored freeze. Invalid content still blocks recovery, and yields a freeze with the error as reason."""
     try:
         value = canonical.load_object(content, VERSION, _FIELDS)
         if (value["key_id"], value["number"], value["state"]) != (key_id, number, "frozen"):
@@ -57,6 +57,6 @@ def parse(key_id: str, number: int, content: bytes) -> Freeze:
 
 
 def freeze_id(key_id: str, contents: Sequence[bytes]) -> str:
-    """The one name of all freezes of a key as they stand: one more, or another byte in one, and it is another name."""
+    """Return a digest of all stored freezes of a key. It changes if a freeze is added or altered."""
     digests = [canonical.hash_bytes(content) for content in contents]
     return canonical.hash_bytes(canonical.dumps({"format": _ALL_VERSION, "key_id": key_id, "freezes": digests}))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Names of owners and groups, which people compare: what a person sees is what is there."""
+"""Validate and display the names of key owners and groups, so that people who compare them see every character."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
-# C0, DEL, C1, the two Unicode line ends, marks and overrides of the writing direction (a name must look like what it
-# is to the agent who compares it), lone surrogates.
+# C0, DEL, C1, the Unicode line and paragraph separators, bidirectional marks and overrides (which could disguise a name
+# from the agent who compares it), and lone surrogates.
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 def check_name(text: object, label: str, longest: int = 200) -> None:
-    """Raise FormatError unless ``text`` may be a key owner's or a group's name (docs/formats.md)."""
+    """Raise FormatError, naming ``label``, unless ``text`` is a valid key owner or group name (docs/formats.md)."""
     if not isinstance(text, str) or not 1 <= len(text) <= longest or text != text.strip() or _CONTROL.search(text):
         raise FormatError(
             f"{label} must have 1 to {longest} characters, no control characters and no leading or trailing space"
@@ -24,7 +24,7 @@ def check_name(text: object, label: str, longest: int = 200) -> None:
 
 
 def show(text: str) -> str:
-    """``text`` as a person may be shown it: what ``check_name`` refuses in it is written as its number."""
+    """Return text that is safe to display, with control and bidirectional characters replaced by Unicode escapes."""
     if text.isprintable():  # a fast path: no such character is printable
         return text
     return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Names of key owners are compared character by character; this explains two that read the same and are not."""
+"""Explain a mismatch between key owner names that appear identical; names are compared character by character."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from collections.abc import Iterable
 
 
 def suggest_alike(name: str, others: Iterable[str]) -> str:
-    """The end of a message that refuses ``name``: how to write the one that was probably meant, or nothing."""
+    """Return a hint for an error message if another name differs from ``name`` only in case, padding or Unicode form.
+
+    The hint shows how to write that name. Without such a name, the result is empty.
+    """
     for other in sorted(others):
         if other != name and _read(other) == _read(name):
             return (

@@ -4,12 +4,12 @@
 
 """The archive record: the public facts about one sealed key (docs/formats.md, "Record").
 
-``keyops-record/1`` is of a key from a file; ``keyops-record/2``, of a key from a token, also says how the token wrapped
-it and to which certificates.
+``keyops-record/1`` describes a key from a file. ``keyops-record/2`` describes a key from a token, and adds how the
+token wrapped the key, and to which certificates.
 
-Parsing is strict and complete: whoever holds a ``Record`` knows that its public key has its key ID, that its
-certificates' encodings decode, and that its groups have sound thresholds. It does not say that the record is true: a
-vault or an archiver can write anything. What protects is that a share, a receipt and the opened key must agree with it.
+Parsing is strict and complete: in a parsed ``Record``, the key ID matches the public key, the certificates were valid
+base64, and the groups have valid thresholds. The record may still be false, because a vault or an archiver can write
+anything. The protection is that a share, a receipt and the decrypted key must agree with it.
 """
 
 from __future__ import annotations
@@ -49,23 +49,23 @@ _AGENT: dict[str, type] = {
     "share_digest": str,
     "share": str,
 }
-#: What version 2 has beside.
+#: The members in version 2.
 _TOKEN_FIELDS = {**_FIELDS, "wrapping": str}
 _TOKEN_AGENT = {**_AGENT, "wrapping_certificate": str}
 _HEX = re.compile("[0-9a-f]*")
-#: Every record names the same few agents, so their certificates are decoded once and are in memory once.
+#: Every record names the same few agents, so their certificates are decoded and kept in memory only once.
 _decode_certificate = functools.lru_cache(maxsize=1024)(canonical.decode)
 _WRAPPINGS = ("aes-kwp", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad")
 
 
 @dataclass(frozen=True)
 class RecordedAgent:
-    """One agent of a group, and where its share is.
+    """One agent of a recovery group, with the digests of the agent's share.
 
     Attributes:
-        share_digest: SHA-256 hex of the share's values.
-        share: SHA-256 hex of the sealed share, its name in the vault.
-        wrapping_certificate: DER; of a key from a token.
+        share_digest: The SHA-256 digest of the share's values, in hex.
+        share: The SHA-256 digest of the sealed share, in hex, which is its name in the vault.
+        wrapping_certificate: The DER certificate for a key from a token; otherwise empty.
     """
 
     name: str
@@ -94,9 +94,13 @@ class RecordedGroup:
 
 @dataclass(frozen=True)
 class Record:
-    """One revision of the record of one key; the members are those of the format.
+    """One revision of a key's archive record. The fields are the members of the stored format.
 
-    ``wrapping`` is empty for a key from a file.
+    Attributes:
+        number: The revision number, from 1.
+        place: The key's location on its host.
+        sealed_key: The SHA-256 digest of the sealed key, in hex.
+        wrapping: The mechanism with which a token wrapped the key; empty for a key from a file.
     """
 
     key_id: str
@@ -115,7 +119,7 @@ class Record:
 
 
 def dump(record: Record) -> bytes:
-    """The canonical bytes of a record."""
+    """Serialize an archive record as canonical JSON."""
     from_token = bool(record.wrapping)
     value = {
         "format": VERSION,
@@ -139,11 +143,11 @@ def dump(record: Record) -> bytes:
 
 
 def parse(data: bytes) -> Record:
-    """The record of canonical bytes.
+    """Parse and validate an archive record.
 
     Raises:
-        UnknownVersion: for another version.
-        FormatError: for anything that docs/formats.md does not allow.
+        UnknownVersion: The format version is not supported.
+        FormatError: The data does not conform to docs/formats.md.
     """
     value = _load(data)
     public_key = canonical.decode(value["public_key"])
@@ -180,6 +184,7 @@ def parse(data: bytes) -> Record:
 
 
 def _load(data: bytes) -> dict[str, Any]:
+    """Parse the JSON object of an archive record in either format version."""
     try:
         return canonical.load_object(data, VERSION, _FIELDS)
     except UnknownVersion:
@@ -187,14 +192,14 @@ def _load(data: bytes) -> dict[str, Any]:
 
 
 def check_digest(value: object, digits: int = 64) -> str:
-    """Return ``value`` if it is lower-case hex of that length, or raise FormatError."""
+    """Return ``value`` if it consists of exactly ``digits`` lower-case hex digits, or raise FormatError."""
     if not isinstance(value, str) or len(value) != digits or not _HEX.fullmatch(value):
         raise FormatError(f"a value is not {digits} lower-case hexadecimal digits")
     return value
 
 
 def check_id(value: str, option: str) -> str:
-    """Return a key ID or request ID that was given in an option, or raise OptionError with the option's name."""
+    """Return an option's value if it is a valid key ID or recovery request ID, or raise OptionError."""
     if "REDACTED" in value:
         raise OptionError(f"{option}: Ansible masked part of this ID; see docs/reference/supported.md, Masked IDs")
     if re.fullmatch("[0-9a-f]{64}", value):
@@ -208,6 +213,7 @@ def check_id(value: str, option: str) -> str:
 
 
 def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
+    """Return the JSON object of a recovery group in an archive record."""
     agents = []
     for agent in group.agents:
         members = {
@@ -225,6 +231,7 @@ def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
 
 
 def _parse_group(value: Any, agent_fields: dict[str, type]) -> RecordedGroup:
+    """Parse and validate a recovery group of an archive record."""
     canonical.check_fields(value, _GROUP, "record group")
     agents = tuple(_parse_agent(item, agent_fields) for item in value["agents"])
     check_digest(value["kek_id"], 32)
@@ -234,6 +241,7 @@ def _parse_group(value: Any, agent_fields: dict[str, type]) -> RecordedGroup:
 
 
 def _parse_agent(value: Any, agent_fields: dict[str, type]) -> RecordedAgent:
+    """Parse and validate a recovery agent of an archive record."""
     canonical.check_fields(value, agent_fields, "record agent")
     for name in ("agent_id", "share_digest", "share"):
         check_digest(value[name])
@@ -249,5 +257,6 @@ def _parse_agent(value: Any, agent_fields: dict[str, type]) -> RecordedAgent:
 
 
 def _require(condition: bool, problem: str) -> None:
+    """Raise FormatError about an archive record unless the condition holds."""
     if not condition:
         raise FormatError(f"record: {problem}")

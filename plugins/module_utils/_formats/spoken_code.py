@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The first 128 bits of a digest, for the telephone: eight groups of six digits (docs/formats.md, "Letters").
+"""Codes that people compare by telephone: 128 bits of a digest in 8 groups of 6 digits (docs/formats.md, "Letters").
 
-A group is 16 bits times 11, so one wrong digit or two swapped neighbours show which group was misheard.
+Each group is a 16-bit value times 11, so a wrong digit or two swapped neighbours reveal which group was misheard.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _FACTOR = 11
 
 
 def write(digest: str) -> str:
-    """The code of a digest in hex."""
+    """Format the first 128 bits of a hex digest as eight groups of six digits, to be read out by telephone."""
     groups = []
     for index in range(_GROUPS):
         hex_digits = digest[index * 4 : index * 4 + 4]
@@ -29,12 +29,16 @@ def write(digest: str) -> str:
 
 
 def hash_agent(agent_id: str, signer_id: str) -> str:
-    """The digest behind an agent's own code. Renewed certificates do not change it."""
+    """Return the digest that identifies a recovery agent's keys by telephone. Renewed certificates do not change it."""
     return canonical.hash_bytes(f"keyops-agent-code/1 {agent_id} {signer_id}".encode())
 
 
 def read(typed: str) -> str:
-    """A typed code, or a whole ID, as ``write`` has it; raises FormatError for a typing error."""
+    """Normalize a typed 48-digit code, or a full hex ID, to eight groups of six digits.
+
+    Raises:
+        FormatError: The length is wrong, or a group fails its checksum.
+    """
     text = re.sub(r"[\W_]", "", typed).lower()
     if re.fullmatch("[0-9a-f]{64}", text):
         return write(text)

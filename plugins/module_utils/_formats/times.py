@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Times as the formats write them: UTC, ``YYYY-MM-DDTHH:MM:SSZ``, and periods as options and policies write them."""
+"""Timestamps in stored formats (UTC, ``YYYY-MM-DDTHH:MM:SSZ``), and periods in options and policies (``30d``)."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 
-#: Read by this, a time takes a tenth of what strptime takes; an audit reads some for each key.
+#: This is ten times as fast as strptime, and an audit parses several timestamps for each key.
 _MOMENT = re.compile("([1-9][0-9]{3})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}):([0-9]{2})Z")
-#: Units of periods. ``m`` is a minute, too: options took it before there were months.
+#: The units of periods. ``m`` means minutes, not months.
 _SECONDS = {"min": 60, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 _MONTHS = {"mo": 1, "y": 12}
 UNITS = "min, h, d, w, mo or y"
@@ -23,22 +23,18 @@ _PERIOD = re.compile(rf"([0-9]{{1,6}})({_UNIT_PATTERN})")
 
 
 def now() -> datetime.datetime:
-    """The current time, UTC, to the second."""
+    """Return the current time in UTC, in whole seconds."""
     return datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
 
 
 def write_time(time: datetime.datetime) -> str:
-    """``moment`` (aware) as the formats write it."""
+    """Format a timezone-aware time as ``YYYY-MM-DDTHH:MM:SSZ``."""
     naive_utc = time.astimezone(datetime.timezone.utc).replace(tzinfo=None)
     return f"{naive_utc.isoformat(timespec='seconds')}Z"
 
 
 def parse(value: str) -> datetime.datetime:
-    """The moment that a format's text names.
-
-    Raises:
-        FormatError: for any other form.
-    """
+    """Parse a timestamp of the form ``YYYY-MM-DDTHH:MM:SSZ``, or raise FormatError."""
     match = _MOMENT.fullmatch(value)
     try:
         if match is None:
@@ -50,13 +46,13 @@ def parse(value: str) -> datetime.datetime:
 
 
 def is_period(value: str) -> bool:
-    """Whether it is a number with a unit behind it, for example ``24h``, ``30d`` or ``2y``."""
+    """Return whether a string is a number followed by a time unit, such as ``24h``, ``30d`` or ``2y``."""
     return bool(_PERIOD.fullmatch(value))
 
 
 @functools.lru_cache(maxsize=1024)  # an audit repeats the same call for each key
 def find_period_end(start: datetime.datetime, period: str) -> datetime.datetime:
-    """The moment when a period that begins at ``start`` is over. Months and years are those of the calendar."""
+    """Add a valid period such as ``30d`` to ``start``. Months and years follow the calendar."""
     number, unit = _PERIOD.fullmatch(period).groups()  # type: ignore[union-attr]  # the caller has validated it
     try:
         if unit in _SECONDS:
@@ -67,7 +63,7 @@ def find_period_end(start: datetime.datetime, period: str) -> datetime.datetime:
 
 
 def _add_months(start: datetime.datetime, months: int) -> datetime.datetime:
-    """The same day; for one that its month does not have, such as 29 February, the first of the next month."""
+    """Add calendar months. A day that does not exist, such as 30 February, becomes the first of the next month."""
     year, month_index = divmod(start.year * 12 + start.month - 1 + months, 12)
     month = month_index + 1
     try:
@@ -78,10 +74,10 @@ def _add_months(start: datetime.datetime, months: int) -> datetime.datetime:
 
 
 def parse_duration(value: str, option: str) -> datetime.timedelta:
-    """The length of a period that begins now.
+    """Return the length of a period such as ``24h``, counted from now.
 
     Raises:
-        OptionError: it is none, or longer than 90 days.
+        OptionError: The period is invalid, zero, or longer than 90 days.
     """
     start = now()
     length = None

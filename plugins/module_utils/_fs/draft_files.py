@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Files that are complete before they have a name: content, mode and owner are on disk first, then comes the name.
+"""Drafts: files whose content, mode and owner are on disk before they get their name.
 
-A draft has no name at all where the file system allows that (``O_TMPFILE``), so ``kill -9`` leaves nothing. Elsewhere,
-and for the instant in which it replaces another file, it has a hidden name and holds a lock until it is renamed; the
-next writer in that folder removes hidden files whose lock nobody holds (see ``safe_directories.sweep``).
+If the file system supports ``O_TMPFILE``, a draft has no name, so ``kill -9`` leaves nothing. Otherwise, and briefly
+while it replaces another file, it has a hidden temporary name and is locked until it is renamed. The next writer in
+that directory removes unlocked temporary files (see ``safe_directories.sweep``).
 """
 
 from __future__ import annotations
@@ -23,16 +23,19 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
-#: fsync waits for the disk; together they share the journal's commits. Measured: more than 4 gain nothing.
+#: Concurrent fsync calls share the journal's commits. In measurements, more than 4 threads gained nothing.
 _SYNC_THREADS = 4
 
 
 @dataclass(frozen=True)
 class NewFile:
-    """A file to write. ``owner`` and ``group`` are names or numbers; None leaves the process's own.
+    """A file to write.
 
-    ``more`` comes behind ``content``, piece by piece and once: for what is better never in memory as a whole.
-    With ``inherits``, it gets the access control list and the other extended attributes of the file that it replaces.
+    Attributes:
+        owner: A user name or number; None for the process's own.
+        group: A group name or number; None for the process's own.
+        inherits: Whether to copy the ACL and other extended attributes of the file that is replaced.
+        more: Chunks to write after ``content``, for data that should not be in memory at once. Iterated only once.
     """
 
     path: str
@@ -45,9 +48,10 @@ class NewFile:
 
 
 class Draft:
-    """A file that is complete but for its name."""
+    """A fully written temporary file that does not have its final name yet."""
 
     def __init__(self, file: NewFile, directory: int, owner_ids: tuple[int, int]) -> None:
+        """Write a temporary file in an open directory, with the uid and gid in ``owner_ids``."""
         self.file = file
         self.folder = directory
         self.name = os.path.basename(file.path)
@@ -68,11 +72,12 @@ class Draft:
             raise
 
     def _inherit(self) -> None:
+        """Copy the extended attributes of the file that will be replaced, if it exists."""
         try:
             old = os.open(self.name, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=self.folder)
         except FileNotFoundError:
             return
-        # Not at the top: most files are new.
+        # Imported lazily, because most files are new.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
 
         try:
@@ -81,10 +86,11 @@ class Draft:
             os.close(old)
 
     def _open(self) -> int:
+        """Create and lock the temporary file, without a name if possible, and return its descriptor."""
         try:
             descriptor = os.open(".", os.O_WRONLY | os.O_CLOEXEC | os.O_TMPFILE, 0o600, dir_fd=self.folder)
         except OSError as error:
-            # What file systems without nameless files answer (NFS, some overlays), and kernels that know none.
+            # These errors mean that the kernel or the file system (NFS, some overlays) lacks O_TMPFILE.
             if error.errno not in (errno.EOPNOTSUPP, errno.EISDIR, errno.ENOENT, errno.EINVAL):
                 raise
         except AttributeError:  # os.O_TMPFILE exists only on Linux
@@ -99,7 +105,7 @@ class Draft:
         return descriptor
 
     def link(self) -> bool:
-        """Give it its name; False when something has it."""
+        """Give the temporary file its final name, or return False if that name exists."""
         try:
             self._link(self.name)
         except FileExistsError:
@@ -109,7 +115,7 @@ class Draft:
         return True
 
     def rename(self) -> None:
-        """Give it its name, whatever had it."""
+        """Give the temporary file its final name, atomically replacing any existing file."""
         try:
             if self.hidden is None:
                 temporary_name = safe_directories.make_hidden_name()
@@ -127,6 +133,7 @@ class Draft:
             os.link(self.hidden, name, src_dir_fd=self.folder, dst_dir_fd=self.folder, follow_symlinks=False)
 
     def close(self) -> None:
+        """Remove the temporary name, if there is one, and close the file."""
         if self.hidden is not None:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self.hidden, dir_fd=self.folder)
@@ -135,7 +142,7 @@ class Draft:
 
 @contextlib.contextmanager
 def drafts_of(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]]]:
-    """The drafts of all files, on disk, and the descriptors of their folders."""
+    """Write and sync each file as a temporary file, and yield these with the descriptors of their directories."""
     with contextlib.ExitStack() as stack:
         directories: dict[str, int] = {}
         drafts = []
@@ -159,11 +166,7 @@ def drafts_of(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]
 
 
 def sync(descriptors: list[int]) -> None:
-    """Wait until all these files or folders are on disk.
-
-    Raises:
-        FileError: the disk is full or fails.
-    """
+    """Flush these open files or directories to disk, or raise FileError if the disk is full or fails."""
     try:
         if len(descriptors) == 1:
             os.fsync(descriptors[0])

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the next version of a file has from the one before it, beside mode and owner: its extended attributes.
+"""Copy a file's extended attributes to the file that replaces it.
 
-The access control list is one of them (acl(5)): rights of a single service, which a mode cannot tell. It is set with
-the new version's own permission bits in it, in one call, so there is no moment in which it opens more than they do.
+One of them is the access control list (acl(5)), which can grant access to a single service. It is set in one call
+together with the new file's permission bits, so it never allows more than they do.
 
-File systems and systems without extended attributes have nothing to hand on.
+On systems and file systems without extended attributes, nothing is copied.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ import os
 import struct
 
 _ACCESS = "system.posix_acl_access"
-#: What people and security modules set. Others are the file system's own, and are not copied by anybody.
+#: The attributes that users and security modules set. Others are internal to the file system, and are not copied.
 _KINDS = ("user.", "security.", "trusted.", _ACCESS, "system.nfs4_acl")
-#: These are made from a file's content: the kernel makes them anew.
+#: The kernel recomputes these from the file's content.
 _OF_CONTENT = ("security.ima", "security.evm")
 
 #: The kernel's encoding of an ACL: a version, then the tag, permissions and uid or gid of each entry.
@@ -32,10 +32,10 @@ _OTHERS = 0x20
 
 
 def hand_on(source: int, target: int, mode: int) -> None:
-    """Give an open file the extended attributes of another one; ``mode`` is what it has, or is about to get.
+    """Copy the extended attributes of one open file to another, which has or will get this ``mode``.
 
     Raises:
-        OSError: this process may not set one of them. Without it a service could lose its key unseen.
+        OSError: An attribute cannot be set. Skipping it could silently cut a service off from its key.
     """
     existing = _read(target)
     desired = _read(source)
@@ -49,6 +49,7 @@ def hand_on(source: int, target: int, mode: int) -> None:
 
 
 def _read(file: int) -> dict[str, bytes]:
+    """Return those extended attributes of an open file that should be copied."""
     if not hasattr(os, "listxattr"):
         return {}
     try:
@@ -66,7 +67,7 @@ def _read(file: int) -> dict[str, bytes]:
 
 
 def _set_mode(acl: bytes, mode: int) -> bytes:
-    """The list with these permission bits; as in chmod, those of the group are the mask of all but owner and others."""
+    """Return the POSIX ACL with these permission bits. As in chmod, the group bits set the mask if there is one."""
     entries = list(_ENTRY.iter_unpack(acl[_VERSION.size :]))
     has_mask = any(tag == _MASK for tag, _permissions, _entry_id in entries)
     group_tag = _MASK if has_mask else _GROUP

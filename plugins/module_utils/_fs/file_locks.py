@@ -2,14 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How the processes of a host wait for each other.
+"""Locks between the processes of a host.
 
-The kernel releases a lock when its last holder has ended, however that ended; processes that a holder forked hold it
-too. Several locks are taken in one order, so that two runs never wait for each other. Whoever waits for too long gets
-an error.
+The kernel releases a lock when its last holder exits, for any reason; forked processes are holders too. Locks are
+acquired in a fixed order, so two runs cannot deadlock. A timeout is an error.
 
-A lock with a name is a file below the state folder. It holds the number of the process that has the lock, and goes with
-it; a file that a killed run left is taken over.
+A named lock is a file in the state directory. It contains the holder's process ID and is removed on release; a file
+that a killed run left is reused.
 """
 
 from __future__ import annotations
@@ -27,11 +26,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 _PAUSE = 0.02
-#: Seconds to wait for a folder: whoever locks it only renames or removes files there.
+#: Seconds to wait for a directory lock, whose holder only renames or removes files.
 _FOLDER_PATIENCE = 10.0
-#: What file systems without locks on folders answer (NFS).
+#: The errors of file systems that cannot lock directories (NFS).
 _NO_LOCKS = (errno.EBADF, errno.ENOLCK, errno.EOPNOTSUPP, errno.EINVAL)
-#: Process and path of each named lock that is held here.
+#: The process ID and path of each named lock that is held here.
 _held: set[tuple[int, str]] = set()
 
 
@@ -43,20 +42,18 @@ def hold(
     build_error: Callable[[str, str], KeyopsError],
     prefix: str = "",
 ) -> Iterator[None]:
-    """Let no other run with this state folder work on the same subjects meanwhile.
+    """Hold an exclusive lock on each subject, against other processes with the same state directory.
 
-    What this process holds already, it goes on holding: blocks may lie within each other.
+    Blocks may be nested: a lock that this process already holds stays held.
 
     Args:
-        state_dir: the locks are in its folder ``locks``.
-        subjects: what is worked on, any text.
-        patience: seconds to wait for each.
-        blocked: makes the error from the subject and a description of who holds its lock.
-        prefix: of the files' names.
+        subjects: Arbitrary strings that identify what is locked.
+        timeout: Seconds to wait for each lock.
+        build_error: Builds the error for a timeout from the subject and a description of the lock's holder.
+        prefix: The prefix of the lock files' names.
 
     Raises:
-        KeyopsError: from ``blocked``: another run holds a lock for too long.
-        FileError: the state folder cannot be used.
+        FileError: The state directory cannot be used.
     """
     locks_path = os.path.join(state_dir, "locks")
     safe_directories.make_folder(state_dir, 0o700)
@@ -75,12 +72,12 @@ def hold(
 
 
 def lock_folders(directories: Sequence[int]) -> None:
-    """Keep other runs from replacing or removing files in these open folders until their descriptors are closed.
+    """Keep other runs from replacing or removing files in these open directories until the descriptors are closed.
 
-    On a file system without locks on folders, the comparison with the old content is the only guard.
+    If the file system cannot lock directories, the comparison with a file's old content is the only guard.
 
     Raises:
-        FileError: another process holds a lock for too long.
+        FileError: Another process holds a lock for too long.
     """
     # Two paths may lead to one directory; a second lock on it would wait for the first.
     by_inode = {}
@@ -96,7 +93,7 @@ def lock_folders(directories: Sequence[int]) -> None:
 
 
 def _wait_for(attempt: Callable[[], bool], timeout: float) -> bool:
-    """Try again and again; whether it worked before so many seconds were over."""
+    """Repeat ``attempt`` until it returns True or ``timeout`` seconds have passed, and return whether it succeeded."""
     deadline = time.monotonic() + timeout
     while not attempt():
         if time.monotonic() > deadline:
@@ -106,6 +103,7 @@ def _wait_for(attempt: Callable[[], bool], timeout: float) -> bool:
 
 
 def _lock_folder(directory: int) -> bool:
+    """Try to lock an open directory, and return False if it is busy. Missing support for locks counts as success."""
     try:
         fcntl.flock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -117,7 +115,7 @@ def _lock_folder(directory: int) -> bool:
 
 
 class _NamedLock:
-    """A lock and its file."""
+    """An exclusive lock on a lock file."""
 
     def __init__(self, directory: int, directory_path: str, name: str) -> None:
         self._folder = directory
@@ -126,7 +124,7 @@ class _NamedLock:
         self.path = f"{directory_path}/{name}"
 
     def take(self) -> bool:
-        """Take it if it is free."""
+        """Acquire the lock if it is free, and return whether it was acquired."""
         flags = os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC
         try:
             file = os.open(self._name, flags, 0o600, dir_fd=self._folder)
@@ -147,7 +145,7 @@ class _NamedLock:
         return True
 
     def _lock(self, file: int) -> bool:
-        """Lock an open file; False also when the file went with its last holder, so that others find another one."""
+        """Try to lock the open lock file; return False if it is busy, or if its last holder has removed it."""
         status = os.fstat(file)
         if not stat.S_ISREG(status.st_mode):
             raise FileError(f"{self.path} is not a regular file: remove it, and find out who created it")
@@ -161,14 +159,14 @@ class _NamedLock:
         return os.path.samestat(status, status_at_path)
 
     def release(self) -> None:
-        """Remove the file while the lock is held: whoever waits for it looks again."""
+        """Remove the lock file and then release the lock, so that waiting processes create a new file."""
         _held.discard((os.getpid(), self.path))
         with contextlib.suppress(OSError):
             os.unlink(self._name, dir_fd=self._folder)
         os.close(self._file)
 
     def holder(self) -> str:
-        """Who holds it, as a message says it."""
+        """Describe the process that holds the lock, for an error message."""
         pid = ""
         with contextlib.suppress(OSError, ValueError), open(self.path, encoding="ascii") as file:
             pid = file.read(20).strip()

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The users and groups that files are given to, by name or number."""
+"""Resolve and check the owners and groups of files."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from collections.abc import Callable
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 
-#: In predictions, the number of a user or group that an earlier task makes: no file has it yet.
+#: In check mode, the ID of a user or group that an earlier task would create. No file has this ID.
 _NOT_YET = 2**32 - 2
 
 
 def find_owner_ids(owner: str | None, group: str | None) -> tuple[int, int]:
-    """The uid and gid of two names or numbers, -1 for None.
+    """Return the uid and gid for two names or numbers, with -1 for None.
 
     Raises:
-        FileError: when there is no such user or group on this host.
+        FileError: This host has no such user or group.
     """
     uid = -1
     if owner is not None:
@@ -34,6 +34,7 @@ def find_owner_ids(owner: str | None, group: str | None) -> tuple[int, int]:
 
 
 def _number(name: str, option: str, kind: str, get_id: Callable[[str], int]) -> int:
+    """Return the ID for a user or group name or number; ``option`` and ``kind`` are for the error message."""
     try:
         return get_id(name)
     except KeyError:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Files in memory: on no disk, and without a name that others could open."""
+"""In-memory files, which are on no disk and have no name that other processes could open."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ _CLOSED_IN_PROGRAMS = 1
 
 
 def create(name: str) -> int:
-    """The descriptor of a new one. The name is for lists of open files.
+    """Create an in-memory file and return its descriptor. The name appears only in lists of open files.
 
     Raises:
-        OSError: where the system has none; Linux has them.
+        OSError: The system does not support in-memory files; Linux does.
     """
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name)
-    # A Python that was built for older systems, like that of conda-forge, does not know what this one has.
+    # A Python that was built for older systems, like conda-forge's, lacks the function even if the C library has it.
     import ctypes
 
     descriptor = -1
@@ -38,7 +38,7 @@ def create(name: str) -> int:
 
 @contextlib.contextmanager
 def opened(content: bytes) -> Iterator[BinaryIO]:
-    """A content for a program that reads files; open at its beginning."""
+    """Yield an in-memory file with this content, positioned at its start, for a program that reads only files."""
     with os.fdopen(create("content"), "w+b") as file:
         file.write(content)
         file.seek(0)

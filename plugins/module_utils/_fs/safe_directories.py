@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Folders, as far as files with secrets need them: opened safely, checked, made, and swept of leftovers.
+"""Safely open, check, create and clean up the directories that hold secret files.
 
-A folder is opened component by component, and a symbolic link on the way is followed only when root or the running
-user owns it: whoever owns a folder on the way cannot redirect what root writes. A folder that everybody may write to
-without the sticky bit is refused. From then on only the descriptor is used, so the checked folder is the used one.
+A directory is opened component by component, and a symbolic link is followed only if root or the current user owns it,
+so the owner of a parent directory cannot redirect what root writes. A world-writable directory without the sticky bit
+is refused. Afterwards only the descriptor is used, so the directory that was checked is the one that is used.
 
-Files are only ever read behind links (``open_behind_links``), and the caller judges who owns the way.
+``open_behind_links`` follows all links. It is only for reading, and its caller must validate the owners of the path.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ _REMEDIES = {
     errno.EOPNOTSUPP: "the file system does not support the file's ACL, extended attributes or hard links",
     errno.EMFILE: "this process has too many open files; raise its limit",
 }
-#: Root bypasses owners and modes, so what stops it is none of these.
+#: Root bypasses owners and modes, so a denial has another cause.
 _ROOT_DENIED = (
     "permission is denied even to root: the file or its directory is immutable (check with lsattr, clear with chattr "
     "-i -a), or a container, SELinux, AppArmor or the file server forbids access"
@@ -56,7 +56,7 @@ _DENIED = "this user has no permission; use become, or a path that this user can
 
 
 def explain_error(error: OSError, path: str) -> FileError:
-    """What ``error`` means for the user, with the remedy."""
+    """Convert an OSError into a FileError that names the path and the remedy."""
     if error.errno in (errno.EACCES, errno.EPERM):
         return explain_denied(path)
     explanation = _REMEDIES.get(error.errno or 0, error.strerror)
@@ -64,18 +64,19 @@ def explain_error(error: OSError, path: str) -> FileError:
 
 
 def explain_denied(path: str) -> FileError:
-    """That this process may not use the path, with the remedy."""
+    """Return the FileError for denied access to a path, with the remedy for root or for another user."""
     explanation = _ROOT_DENIED if os.geteuid() == 0 else _DENIED
     return FileError(f"{path}: {explanation}")
 
 
 @contextlib.contextmanager
 def opened(path: str, to_write: bool = False) -> Iterator[int]:
-    """A descriptor of the folder, for use as ``dir_fd``; with ``to_write`` one that can be listed, locked and synced.
+    """Yield a directory's descriptor for ``dir_fd``; with ``to_write``, it can also be listed, locked and synced.
 
     Raises:
-        FileMissing: it does not exist.
-        FileError: it is no folder, not accessible, behind a link of another user, or (to write) open to everybody.
+        FileMissing: The directory does not exist.
+        FileError: The path is not an accessible directory, contains another user's symbolic link, or (with
+            ``to_write``) is world-writable.
     """
     access = os.O_RDONLY if to_write else _O_PATH
     try:
@@ -100,13 +101,13 @@ def _lets_anyone_rename(mode: int) -> bool:
 
 
 def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
-    """The descriptor of the file that a symbolic link leads to, and who could lead it elsewhere.
+    """Open a file through symbolic links, and return its descriptor and the users who could redirect the path.
 
-    That is a name on the way by the uid that owns it, and by -1 where everybody may rename files. Each folder
-    and link is asked by the very descriptor that is then used, so nobody swaps one after the look.
+    The mapping gives, by uid, a path component that this user owns, and for -1 a world-writable directory. Each
+    directory and link is inspected through the descriptor that is then used, so it cannot be swapped in between.
 
     Raises:
-        FileError: a folder is not there or not accessible, or the links end nowhere.
+        FileError: A directory is missing or inaccessible, or a link is dangling.
     """
     owners: dict[int, str] = {}
     try:
@@ -119,6 +120,7 @@ def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
 
 
 def _follow(path: str, flags: int, owners: dict[int, str]) -> int:
+    """Open the file at the end of a chain of symbolic links, and add the owners of the path to ``owners``."""
     for _hop in range(_LINK_LIMIT):
         parent, name = os.path.split(path)
         with _closing(_walk(parent, _O_PATH, owners)) as directory:
@@ -131,7 +133,7 @@ def _follow(path: str, flags: int, owners: dict[int, str]) -> int:
 
 
 def _read_link(name: str, directory: int) -> tuple[int, str | None]:
-    """Owner and target of one and the same link; the target is None for any other file."""
+    """Return a symbolic link's owner and target, read from the same inode. The target is None for other files."""
     target = None
     if hasattr(os, "O_PATH"):
         with _closing(os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)) as link:
@@ -159,7 +161,11 @@ def _closing(descriptor: int) -> Iterator[int]:
 
 
 def _walk(path: str, access: int, owners: dict[int, str] | None = None) -> int:
-    """The folder's descriptor; with ``way``, all links are followed, and who owns them and the folders is noted."""
+    """Open a directory component by component, and return its descriptor.
+
+    Without ``owners``, other users' symbolic links are refused. With it, all links are followed, and the owners of
+    the links and directories are added to it.
+    """
     current = os.open("/", _O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         components = deque(_split_path(path))
@@ -191,6 +197,7 @@ def _split_path(path: str) -> list[str]:
 
 
 def _note_owner(owners: dict[int, str], name: str, status: os.stat_result) -> None:
+    """Add a directory's name to ``owners`` under its uid, and also under -1 if it is world-writable."""
     owners.setdefault(status.st_uid, name)
     if _lets_anyone_rename(status.st_mode):
         owners.setdefault(-1, name)
@@ -199,6 +206,7 @@ def _note_owner(owners: dict[int, str], name: str, status: os.stat_result) -> No
 def _link(
     name: str, directory: int, status: os.stat_result, link_count: int, path: str, owners: dict[int, str] | None
 ) -> str:
+    """Return a symbolic link's target. Add its owner to ``owners``; if that is None, refuse another user's link."""
     if owners is not None:
         owners.setdefault(status.st_uid, name)
     elif status.st_uid not in (0, os.geteuid()):
@@ -211,7 +219,7 @@ def _link(
 
 
 def check_writable(path: str) -> None:
-    """Raise FileError unless files can be created in the folder, or the folder in the one above (``make_missing``)."""
+    """Raise FileError unless this process can write to the directory or, if that is missing, to its parent."""
     if not os.path.lexists(path):
         path = os.path.dirname(path)
     if not os.path.lexists(path):
@@ -227,23 +235,23 @@ def check_writable(path: str) -> None:
 
 
 def make_missing(path: str) -> None:
-    """Make the folder of a new file where only that one is missing.
+    """Create a directory if it is missing, but not its parents.
 
-    No more than one: a path that is mistyped, or whose file system is not mounted, is an error and no new tree. Others
-    may go through the folder, for services that own files in it, and not list it.
+    A mistyped path or an unmounted file system thus causes an error instead of a new tree. Other users may traverse
+    the directory but not list it, because services may own files in it.
 
     Raises:
-        FileMissing: the folder above it does not exist either.
+        FileMissing: The parent does not exist either.
     """
     if not os.path.lexists(path):
         _make_folder(os.path.dirname(path), os.path.basename(path), 0o711)
 
 
 def make_folder(path: str, mode: int) -> None:
-    """Create the folder and what is missing above it, durably and with ``mode``.
+    """Create a directory and its missing parents, durably and with ``mode``.
 
     Raises:
-        FileError: it cannot be created, or it exists and belongs to another user.
+        FileError: The directory cannot be created, or exists and belongs to another user.
     """
     parent, name = os.path.split(path)
     try:
@@ -262,9 +270,10 @@ def make_folder(path: str, mode: int) -> None:
 
 
 def _make_folder(parent: str, name: str, mode: int) -> None:
+    """Create one directory durably, regardless of the umask."""
     with opened(parent, to_write=True) as directory:
         try:
-            # Two runs at once may both find it missing; it is the same folder for both.
+            # A concurrent run may have created the same directory.
             with contextlib.suppress(FileExistsError):
                 os.mkdir(name, mode, dir_fd=directory)
                 created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=directory)
@@ -276,45 +285,46 @@ def _make_folder(parent: str, name: str, mode: int) -> None:
 
 
 def _undo_umask(directory: int, mode: int) -> None:
-    """A umask of 077 would keep a service from its key."""
+    """Restore the bits of ``mode`` that the umask removed; a umask of 077 would keep a service from its key."""
     actual = stat.S_IMODE(os.fstat(directory).st_mode)
     if actual & mode != mode:
         os.fchmod(directory, actual | mode)
 
 
 def make_hidden_name() -> str:
-    """A new name for a temporary file that ``sweep`` recognises."""
+    """Return a random, hidden name for a temporary file."""
     return f".keyops-{secrets.token_hex(8)}.tmp"
 
 
 def create_hidden(directory: int) -> tuple[str, int]:
-    """Name and descriptor of a new temporary file, locked: ``sweep`` removes it when its writer has ended."""
+    """Create a temporary file, lock it against cleanup by other runs, and return its name and descriptor."""
     flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     while True:
         name = make_hidden_name()
         file = os.open(name, flags, 0o600, dir_fd=directory)
         fcntl.flock(file, fcntl.LOCK_EX)
-        # Another run may have swept it away between these two lines.
+        # Another run may have removed the file before it was locked.
         if os.fstat(file).st_nlink:
             return name, file
         os.close(file)
 
 
 def is_leftover(name: str) -> bool:
-    """Whether a file's name is that of a temporary file, of a writer that lives or is dead."""
+    """Return whether a name is that of one of this collection's temporary files, whether in use or abandoned."""
     return _LEFTOVER.fullmatch(name) is not None
 
 
 def sweep(directory: int) -> None:
-    """Remove the temporary files of writers that are dead: each living one holds a lock on its own file."""
+    """Remove abandoned temporary files from an open directory. A running writer holds a lock on its file."""
     for name in os.listdir(directory):
         if is_leftover(name):
-            # A file that another user made, or that its writer removes right now, is not ours to sweep.
+            # Skip a file that is locked, belongs to another user, or is just being removed by its writer.
             with contextlib.suppress(OSError):
                 _remove_unlocked(name, directory)
 
 
 def _remove_unlocked(name: str, directory: int) -> None:
+    """Remove a file, or raise OSError if it is locked."""
     file = os.open(name, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

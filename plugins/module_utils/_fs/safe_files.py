@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The one place that reads and writes files durably.
+"""Read files safely, and write them atomically and durably.
 
 Invariants:
 
-- A file appears whole or not at all, with its final mode and owner: content, mode and owner are complete and on disk
-  before the name exists. After ``kill -9`` nothing is left over but, where the file system has no nameless files or
-  a file was being replaced, a hidden file that the next write to that folder removes.
-- ``write_new`` never overwrites: of two writers, one creates and the other learns that the file existed.
-- ``replace`` and ``remove`` touch a file only while it still has the content that the caller saw.
-- Nothing is written behind a symbolic link in the last component, and a key is read there only where nobody could
-  have led it to another's. Nothing blocks on a FIFO, or reads more than the given limit.
+- A file appears completely or not at all: content, mode and owner are on disk before the name exists. ``kill -9``
+  leaves at most a hidden file (without ``O_TMPFILE``, or during a replacement), which the next write to that directory
+  removes.
+- ``write_new`` never overwrites: of two writers, one creates the file and the other learns that it existed.
+- Given the file that the caller read, ``replace_all`` and ``remove`` act only if it is unchanged.
+- Nothing is written through a symbolic link in the last component, and a key is read through one only if no other user
+  could have redirected it. Nothing blocks on a FIFO, or reads more than the given limit.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_director
 
 #: Private keys and our own formats are far smaller.
 DEFAULT_LIMIT = 1024 * 1024
-#: Files written at once, each with an open descriptor (the usual limit of a process is 1024).
+#: The number of files written at once, each with an open descriptor (the usual limit of a process is 1024).
 _BATCH = 256
 _READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 
 
 @dataclass(frozen=True)
 class ExistingFile:
-    """A regular file as it was read: content, permission bits, uid, gid and number of links."""
+    """A snapshot of a regular file: content, permission bits, uid, gid and number of hard links."""
 
     path: str
     content: bytes = field(repr=False)
@@ -52,21 +52,21 @@ class ExistingFile:
 
     @property
     def owner(self) -> str:
-        """The owner's name, or its number when it has none."""
+        """The name of the file's owner, or the uid if it has no name."""
         return _make_name(pwd.getpwuid, self.uid, "pw_name")
 
     @property
     def group(self) -> str:
-        """The group's name, or its number when it has none."""
+        """The name of the file's group, or the gid if it has no name."""
         return _make_name(grp.getgrgid, self.gid, "gr_name")
 
 
 def read_file(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = False) -> bytes:
-    """The content of a regular file of at most ``limit`` bytes.
+    """Return the content of a regular file of at most ``limit`` bytes.
 
     Raises:
-        FileMissing: there is no such file or folder.
-        FileError: it is a directory, a FIFO, a link (unless ``follow_links``), too large or unreadable.
+        FileMissing: The file or its directory does not exist.
+        FileError: The file is not regular, is a symbolic link (unless ``follow_links``), or is too large or unreadable.
     """
     existing = read_existing(path, limit, follow_links)
     if existing is None:
@@ -75,10 +75,10 @@ def read_file(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = False)
 
 
 def read_existing(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = False) -> ExistingFile | None:
-    """As ``read_file``, with the file's mode and owner; None when there is no such file or no such folder.
+    """Return a file's content, mode and owner, or None if the file or its directory does not exist.
 
     Raises:
-        FileError: as ``read_file``, but for a missing file.
+        FileError: As for ``read_file``.
     """
     # For public files, any user's link may be followed (certbot's live/ directory): reading them redirects nothing.
     resolved_path = os.path.realpath(path) if follow_links else path
@@ -91,12 +91,13 @@ def read_existing(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = Fa
 
 
 def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
-    """As ``read_existing``; behind a symbolic link too, where nobody could have led it to another's key.
+    """Return a private key file's content, mode and owner, or None if it does not exist.
 
-    So the whole way belongs to root, to this user or to the file's owner. Certbot lays out such links.
+    A symbolic link, such as certbot creates, is followed only if every part of the path belongs to root, the current
+    user or the file's owner.
 
     Raises:
-        FileError: as ``read_existing``, and for a link that somebody else could change.
+        FileError: As for ``read_file``, or another user could redirect the link to another key.
     """
     if not os.path.islink(path):
         return read_existing(path, limit)
@@ -116,10 +117,10 @@ def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
 
 
 def write_new(files: Sequence[NewFile]) -> list[bool]:
-    """Create the files; per file, whether it was created (False: a file of that name existed, and is untouched).
+    """Create the files without overwriting any, and return for each whether it was created.
 
     Raises:
-        FileError: a folder, owner or group does not fit, or the disk is full; files of that batch were not created.
+        FileError: A directory, owner or group is unusable, or the disk is full; that batch of files was not created.
     """
     created: list[bool] = []
     for start in range(0, len(files), _BATCH):
@@ -133,23 +134,22 @@ def write_new(files: Sequence[NewFile]) -> list[bool]:
 
 
 def replace(file: NewFile) -> None:
-    """Write the file under its name, whole and at once, whatever had it.
+    """Write a file atomically, replacing any existing one.
 
     Raises:
-        FileError: as ``write_new``.
+        FileError: As for ``write_new``.
     """
     replace_all([file])
 
 
 def replace_all(files: Sequence[NewFile], observed: Sequence[ExistingFile | None] = ()) -> None:
-    """As ``replace``, for many files.
+    """Write each file atomically, replacing any existing one.
 
     Args:
-        files: what to write.
-        seen: per file, what the caller saw there: anything else in its place by now is an error. Empty: not checked.
+        observed: For each file, what the caller read at its path (None: no file). If empty, nothing is compared.
 
     Raises:
-        FileError: as ``write_new``, and when a file is not as it was seen; the files before it are replaced.
+        FileError: As for ``write_new``, or a file has changed since it was read; the files before it were replaced.
     """
     for start in range(0, len(files), _BATCH):
         with drafts_of(files[start : start + _BATCH]) as (drafts, directories):
@@ -165,14 +165,13 @@ def replace_all(files: Sequence[NewFile], observed: Sequence[ExistingFile | None
 
 
 def remove(path: str, observed: ExistingFile | None = None) -> None:
-    """Remove the file, durably; it is no error when it is not there.
+    """Remove a file durably, if it exists.
 
     Args:
-        path: of the file.
-        seen: what the caller saw there: anything else in its place by now is an error. None: not checked.
+        observed: The file as the caller read it. If None, nothing is compared.
 
     Raises:
-        FileError: it cannot be removed, or is not as it was seen.
+        FileError: The file cannot be removed, or has changed since it was read.
     """
     parent, name = os.path.split(path)
     with safe_directories.opened(parent, to_write=True) as directory:
@@ -188,26 +187,26 @@ def remove(path: str, observed: ExistingFile | None = None) -> None:
 
 
 def make_private_folder(path: str) -> None:
-    """Create the folder and what is missing above it, durably and with mode 0700.
+    """Create a directory and its missing parents, durably and with mode 0700.
 
     Raises:
-        FileError: it cannot be created, or it exists and belongs to another user.
+        FileError: The directory cannot be created, or exists and belongs to another user.
     """
     safe_directories.make_folder(path, 0o700)
 
 
 def sweep_leftovers(path: str) -> None:
-    """Remove what killed runs left in the folder; a folder that cannot be written to has nothing of ours."""
+    """Remove the temporary files that killed runs left in a directory. An unwritable one has none, and is skipped."""
     with contextlib.suppress(FileError, OSError), safe_directories.opened(path, to_write=True) as directory:
         safe_directories.sweep(directory)
 
 
 def check_target(path: str, owner: str | None = None, group: str | None = None) -> None:
-    """Raise FileError unless a file with this owner and group can be created here: before anything is changed."""
+    """Raise FileError unless a file with this owner and group can be written at the path. Nothing is changed."""
     uid, gid = file_owners.find_owner_ids(owner, group)
     file_owners.check_may_give(uid, gid)
     safe_directories.check_writable(os.path.dirname(path))
-    # Others replace files that they may not write to.
+    # Only for root: other users can replace a file to which they may not write.
     if os.geteuid() == 0 and os.path.isfile(path) and not os.access(path, os.W_OK):
         raise safe_directories.explain_denied(path)
 
@@ -223,10 +222,10 @@ class Protection(TypedDict):
 def choose_next_protection(
     existing: ExistingFile, mode: int | None, owner: str | None, group: str | None
 ) -> Protection:
-    """Mode, owner and group of the file that takes this one's place: as named, and where not, as they are.
+    """Return the mode, owner and group for a file's replacement: as given, or for None those of the existing file.
 
-    Only root can give a file to another user, and others only to their own groups. A group that gets the file because
-    its own cannot be kept may do no more with it than everybody might.
+    Users other than root can keep only themselves as owner, and only their own groups. If the group cannot be kept,
+    the new group gets no more permissions than all other users have.
     """
     is_root = os.geteuid() == 0
     if owner is None and (is_root or existing.uid == os.geteuid()):
@@ -242,16 +241,16 @@ def choose_next_protection(
 
 
 def needs_attributes(existing: ExistingFile, mode: int | None, owner: str | None, group: str | None) -> bool:
-    """Whether ``set_attributes`` would change the file; None leaves each as it is.
+    """Return whether a file's mode, owner or group differs from the given one; None matches any.
 
     Raises:
-        FileError: it would, and this process may not.
+        FileError: There is a difference that this process may not correct.
     """
     uid, gid = file_owners.find_owner_ids(owner, group)
     if mode in (None, existing.mode) and uid in (-1, existing.uid) and gid in (-1, existing.gid):
         return False
 
-    # A second name may lie where another user put it: /etc/shadow must not change hands through a hard link.
+    # Another user may have planted a hard link, through which /etc/shadow would change its owner.
     if existing.links != 1:
         raise FileError(f"{existing.path}: mode or owner differ, and the file has several hard links; remove them")
     if os.geteuid() not in (0, existing.uid):
@@ -268,12 +267,13 @@ def needs_attributes(existing: ExistingFile, mode: int | None, owner: str | None
 def set_attributes(
     existing: ExistingFile, mode: int | None, owner: str | None, group: str | None, like: str | None = None
 ) -> None:
-    """Give the file that was read this mode, owner and group; None leaves each as it is.
+    """Set the mode, owner and group of a file that was read before; None leaves a value unchanged.
 
-    With ``like``, it also gets the extended attributes of the file of that path.
+    Args:
+        like: The path of a file whose extended attributes are copied too.
 
     Raises:
-        FileError: as ``needs_attributes``, and when another file has taken its place.
+        FileError: This process may not change the file, or the file has changed since it was read.
     """
     uid, gid = file_owners.find_owner_ids(owner, group)
     if mode is None:
@@ -287,7 +287,7 @@ def set_attributes(
                 status = os.fstat(file)
                 if status.st_nlink != 1 or status.st_uid != existing.uid:
                     raise FileError(f"{existing.path}: another process changed it meanwhile; run again")
-                # Narrow first: at no moment does the new owner or group have the old, wider mode.
+                # Narrow the mode first, so that the new owner or group never has the old, wider permissions.
                 os.fchmod(file, mode & existing.mode)
                 os.fchown(file, uid, gid)
                 if like is not None:
@@ -318,6 +318,7 @@ def _closing(descriptor: int) -> Iterator[int]:
 
 
 def _read_at(directory: int, name: str, path: str, limit: int) -> ExistingFile | None:
+    """Read a file in an open directory without following a symbolic link; return None if it does not exist."""
     try:
         file = os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)
     except FileNotFoundError:
@@ -329,6 +330,7 @@ def _read_at(directory: int, name: str, path: str, limit: int) -> ExistingFile |
 
 
 def _read_open(file: int, path: str, limit: int) -> ExistingFile:
+    """Read an open file, or raise FileError unless it is a regular file of at most ``limit`` bytes."""
     status = os.fstat(file)
     if stat.S_ISDIR(status.st_mode):
         raise FileError(f"{path}: it is a directory; give the path of a file")
@@ -345,6 +347,7 @@ def _read_open(file: int, path: str, limit: int) -> ExistingFile:
 
 
 def _read_all(file: int, limit: int) -> bytes:
+    """Read up to ``limit`` + 1 bytes, so that the caller can detect a file that is too large."""
     chunks = []
     remaining = limit + 1
     while remaining:
@@ -357,19 +360,21 @@ def _read_all(file: int, limit: int) -> bytes:
 
 
 def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFile | None) -> None:
+    """Raise FileError if a file has changed since it was read; None means that it did not exist."""
     current = _read_at(directory, name, path, DEFAULT_LIMIT)
     if _read_state(current) != _read_state(observed):
         raise FileError(f"{path}: another process changed it meanwhile; run again")
 
 
 def _read_state(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:
-    """What must be as it was seen. The protection too: what replaces the file has been given the one that was seen."""
+    """Return a file's digest, mode, uid and gid. All are compared, because its replacement copies mode and owner."""
     if file is None:
         return None
     return hashlib.sha256(file.content).digest(), file.mode, file.uid, file.gid
 
 
 def _make_name(get_entry: Callable[[int], object], number: int, attribute: str) -> str:
+    """Return the user or group name for a uid or gid, or the number if it has no name."""
     try:
         return getattr(get_entry(number), attribute)
     except KeyError:
