@@ -43,28 +43,30 @@ def try_share(option: str, certificate: Any, key: Any) -> None:
         key: as ``personal_keys.opened`` gives it.
     """
     recipient = certificate.public_bytes(Encoding.DER)
-    text = os.urandom(32)
+    plaintext = os.urandom(32)
     try:
-        opened = cms_open.open_with_key(cms_seal.seal_to_certificate(text, recipient), key, recipient)
+        encrypted = cms_seal.seal_to_certificate(plaintext, recipient)
+        decrypted = cms_open.open_with_key(encrypted, key, recipient)
     except (OpenError, TokenError) as error:
         raise OpenError(
             f"{option}: this key cannot decrypt a test share encrypted to its certificate. {_REMEDY}"
         ) from error
     except FormatError as error:
         raise OpenError(f"{option}: no share can be encrypted to its certificate: {error}") from error
-    if opened != text:
+    if decrypted != plaintext:
         raise OpenError(f"{option}: this key decrypts the test data incorrectly. {_REMEDY}")
 
 
 def try_session_key(option: str, certificate: Any, key: Any) -> None:
     """Raise OpenError unless the key opens what a token wraps to it, in every way that tokens have."""
-    text = os.urandom(32)
+    session_key = os.urandom(32)
     public_key = certificate.public_key()
-    for name in wrapped_key.HASHES:
-        method: Any = wrapped_key_open.make_oaep(name)
+    for hash_name in wrapped_key.HASHES:
+        padding: Any = wrapped_key_open.make_oaep(hash_name)
         try:
-            opened = key.decrypt(public_key.encrypt(text, method), method)
+            encrypted = public_key.encrypt(session_key, padding)
+            decrypted = key.decrypt(encrypted, padding)
         except (ValueError, TokenError) as error:
             raise OpenError(f"{option}: this key cannot unwrap a token's session key. {_REMEDY}") from error
-        if opened != text:
+        if decrypted != session_key:
             raise OpenError(f"{option}: this key decrypts the test data incorrectly. {_REMEDY}")

@@ -79,5 +79,9 @@ def read_reply(path: str) -> CertificateFile | None:
 
 def read_own(path: str | None, key_id: str, passphrase: str | None) -> list[CertificateFacts]:
     """The certificates of this key in a file; none without one."""
-    found = read(path, passphrase) if path else None
-    return [certificate for certificate in found.certificates if certificate.key_id == key_id] if found else []
+    if not path:
+        return []
+    file = read(path, passphrase)
+    if file is None:
+        return []
+    return [certificate for certificate in file.certificates if certificate.key_id == key_id]

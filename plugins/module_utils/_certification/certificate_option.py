@@ -23,18 +23,18 @@ def read_certificate(value: str | None, option: str) -> bytes | None:
     """
     if value is None:
         return None
-    in_text = pem.looks_like_pem(value)
-    if not in_text and not value.startswith("/"):
+    if pem.looks_like_pem(value):
+        content = pem.remove_nuls(value)
+    elif value.startswith("/"):
+        content = safe_files.read_file(value, _LIMIT)
+    else:
         raise OptionError(f"{option}: neither PEM text nor an absolute path")
-    content = pem.remove_nuls(value) if in_text else safe_files.read_file(value, _LIMIT)
+
     try:
-        certificates = [
-            facts.der
-            for facts in certificate_reading.parse(content, option)
-            if facts.kind == certificate_parts.CERTIFICATE
-        ]
+        parts = certificate_reading.parse(content, option)
     except FormatError as error:
         raise OptionError(f"{option}: {error}") from error
+    certificates = [part.der for part in parts if part.kind == certificate_parts.CERTIFICATE]
     if len(certificates) != 1:
         raise OptionError(f"{option}: one certificate was expected, and there are {len(certificates)}")
     return certificates[0]

@@ -37,35 +37,37 @@ class Note:
     replaced: str
 
 
-def _locate(state_dir: str, der: bytes, ending: str) -> str:
-    return os.path.join(state_dir, "certificates", f"{canonical.hash_bytes(der)}.{ending}")
+def _locate(state_dir: str, der: bytes, suffix: str) -> str:
+    return os.path.join(state_dir, "certificates", f"{canonical.hash_bytes(der)}.{suffix}")
 
 
-def read_note(state_dir: str, found: CertificateFile | None) -> Note | None:
+def read_note(state_dir: str, file: CertificateFile | None) -> Note | None:
     """The note of the first certificate in a file; raises StateError if it is damaged."""
-    if found is None or not found.certificates:
+    if file is None or not file.certificates:
         return None
-    path = _locate(state_dir, found.certificates[0].der, "json")
+    path = _locate(state_dir, file.certificates[0].der, "json")
     existing = safe_files.read_existing(path)
     if existing is None:
         return None
     try:
-        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        stored = canonical.load_object(existing.content, _FORMAT, _FIELDS)
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
-    return Note(**{name: value[name] for name in _FIELDS})
+    return Note(stored["asked"], stored["issuer_id"], stored["replaced"])
 
 
 def make_note(state_dir: str, der: bytes, note: Note) -> safe_files.NewFile:
     """The file of a note, for ``store``."""
-    return safe_files.NewFile(_locate(state_dir, der, "json"), canonical.dumps({"format": _FORMAT, **asdict(note)}))
+    content = canonical.dumps({"format": _FORMAT, **asdict(note)})
+    return safe_files.NewFile(_locate(state_dir, der, "json"), content)
 
 
-def make_copy(state_dir: str, found: CertificateFile | None) -> list[safe_files.NewFile]:
+def make_copy(state_dir: str, file: CertificateFile | None) -> list[safe_files.NewFile]:
     """The file that keeps the certificates of one that is about to be replaced, if it has any."""
-    if found is None or not found.certificates:
+    if file is None or not file.certificates:
         return []
-    return [safe_files.NewFile(_locate(state_dir, found.certificates[0].der, "pem"), found.text.encode())]
+    path = _locate(state_dir, file.certificates[0].der, "pem")
+    return [safe_files.NewFile(path, file.text.encode())]
 
 
 def store(files: list[safe_files.NewFile]) -> None:

@@ -12,7 +12,6 @@ public, and no key is lost with it: only its own request is.
 from __future__ import annotations
 
 import os
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_agree
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -51,14 +50,14 @@ def read_wanted(request: RequestOptions, usage: str, key_id: str, algorithm: str
     Raises:
         OptionError: one is wrong, or not allowed for the usage.
     """
-    item = PartialContentOptions(
+    options = PartialContentOptions(
         subject=request.get("subject"),
         subject_alt_name=request.get("subject_alt_name") or [],
         extended_key_usage=request.get("extended_key_usage") or [],
         extensions=request.get("extensions") or [],
         certificate_authority=False,
     )
-    return request_profiles.read_wanted(item, usage, key_id, algorithm)
+    return request_profiles.read_wanted(options, usage, key_id, algorithm)
 
 
 class KeptRequests:
@@ -84,33 +83,33 @@ class KeptRequests:
 
         return foreign_request.write(content, draft.public_key, algorithm, sign)
 
-    def keep(self, requests: dict[str, bytes]) -> None:
+    def keep(self, csrs: dict[str, bytes]) -> None:
         """Write them, by key ID, durably: before the key is kept, or it would have none for ever.
 
         Raises:
             FileError: the state folder cannot be used.
         """
-        if requests:
-            for folder in (self._state_dir, os.path.dirname(self._find_path(""))):
-                safe_files.make_private_folder(folder)
-            safe_files.replace_all(
-                [safe_files.NewFile(self._find_path(key_id), pem) for key_id, pem in requests.items()]
-            )
+        if not csrs:
+            return
+        safe_files.make_private_folder(self._state_dir)
+        safe_files.make_private_folder(os.path.dirname(self._find_path("")))
+        files = [safe_files.NewFile(self._find_path(key_id), pem) for key_id, pem in csrs.items()]
+        safe_files.replace_all(files)
 
-    def read(self, key_id: str) -> tuple[bytes, Any, str] | None:
+    def read(self, key_id: str) -> tuple[bytes, request_profiles.Content | None, str] | None:
         """The key's kept request, what it says (None when that does not verify), and its path; None without one.
 
         Raises:
             FormatError: there is something else in its place.
         """
-        existing = safe_files.read_existing(self._find_path(key_id), _LIMIT)
-        return (
-            None
-            if existing is None
-            else (existing.content, request_profiles.read(existing.content), self._find_path(key_id))
-        )
+        path = self._find_path(key_id)
+        existing = safe_files.read_existing(path, _LIMIT)
+        if existing is None:
+            return None
+        return existing.content, request_profiles.read(existing.content), path
 
     def forget(self, key_id: str) -> None:
         """Remove the request of a key that is gone."""
-        if os.path.lexists(self._find_path(key_id)):
-            safe_files.remove(self._find_path(key_id))
+        path = self._find_path(key_id)
+        if os.path.lexists(path):
+            safe_files.remove(path)

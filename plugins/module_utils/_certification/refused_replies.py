@@ -34,16 +34,18 @@ def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
     """``FIELDS``, which are empty without a note, and the ``path`` of the note; raises StateError if it is damaged."""
     path = locate_note(state_dir, certificate_path)
     existing = safe_files.read_existing(path)
+    if existing is None:
+        return {"path": path, "order": "", "serial": "", "problem": "", "reply": ""}
     try:
-        value = canonical.load_object(existing.content, _FORMAT, FIELDS) if existing else {}
+        stored = canonical.load_object(existing.content, _FORMAT, FIELDS)
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
     return {
         "path": path,
-        "order": value.get("order", ""),
-        "serial": value.get("serial", ""),
-        "problem": value.get("problem", ""),
-        "reply": value.get("reply", ""),
+        "order": stored["order"],
+        "serial": stored["serial"],
+        "problem": stored["problem"],
+        "reply": stored["reply"],
     }
 
 
@@ -53,16 +55,17 @@ def keep(state_dir: str, refused: RefusedCertificate) -> None:
     note_path = locate_note(state_dir, refused["path"])
     directory = os.path.dirname(note_path)
     # Two CAs may use the same serial number.
-    reply = os.path.join(directory, f"{refused['serial']}-{canonical.hash_bytes(content)[:8]}.pem")
+    reply_path = os.path.join(directory, f"{refused['serial']}-{canonical.hash_bytes(content)[:8]}.pem")
     note = {
         "format": _FORMAT,
-        "reply": reply,
+        "reply": reply_path,
         "order": refused["order"],
         "serial": refused["serial"],
         "problem": refused["problem"],
     }
     safe_files.make_private_folder(directory)
-    safe_files.replace_all([safe_files.NewFile(reply, content), safe_files.NewFile(note_path, canonical.dumps(note))])
+    files = [safe_files.NewFile(reply_path, content), safe_files.NewFile(note_path, canonical.dumps(note))]
+    safe_files.replace_all(files)
 
 
 def forget(state_dir: str, certificate_path: str) -> None:

@@ -37,14 +37,18 @@ _LIMIT = 1024 * 1024
 
 def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
     """The PrivateKey of a file, or the TokenKey (requests_by_tokens.py) of a token."""
-    on_token = reference.is_token(item["key"])
-    path = "" if on_token else reference.parse_path(item["key"]).path
-    key = tokens.key(item) if on_token else None
-    if not (key if on_token else os.path.lexists(path)):
-        if check_mode:
-            return None  # the same check run would have made it
-        raise KeyNotFound("there is no key; generate it with private_key first")
-    return key or key_bundles.load(read_content(path), item["passphrase"])
+    if reference.is_token(item["key"]):
+        key = tokens.key(item)
+        if key is not None:
+            return key
+    else:
+        path = reference.parse_path(item["key"]).path
+        if os.path.lexists(path):
+            return key_bundles.load(read_content(path), item["passphrase"])
+
+    if check_mode:
+        return None  # a real run would have generated it
+    raise KeyNotFound("there is no key; generate it with private_key first")
 
 
 def content_of(item: KeyItem, key: Any, usage: str, statement: Any) -> request_profiles.Content:
@@ -55,7 +59,9 @@ def content_of(item: KeyItem, key: Any, usage: str, statement: Any) -> request_p
     """
     if statement is not None:
         return statement.wanted(_read_wanted(item, key, usage))
-    return _read_wanted(item, key, usage) if isinstance(key, PrivateKey) else key.content(item, usage)
+    if isinstance(key, PrivateKey):
+        return _read_wanted(item, key, usage)
+    return key.content(item, usage)
 
 
 def _read_wanted(item: KeyItem, key: Any, usage: str) -> request_profiles.Content:
@@ -82,7 +88,8 @@ def statement_of(item: KeyItem, key: Any, tokens: Any) -> Any:
     if not os.path.isabs(options["certificate"]):
         raise OptionError("possession.certificate: is not an absolute path")
     try:
-        return possession_statement.read_statement(signer, safe_files.read_file(options["certificate"], _LIMIT))
+        certificate = safe_files.read_file(options["certificate"], _LIMIT)
+        return possession_statement.read_statement(signer, certificate)
     except OptionError as error:
         raise OptionError(f"possession.{error}") from error
 
@@ -102,9 +109,9 @@ def usage_of(item: KeyItem, key: Any) -> str:
     return usage
 
 
-def _check_can_request(usage: str, algorithm: str, is_stated: bool) -> None:
+def _check_can_request(usage: str, algorithm: str, has_possession: bool) -> None:
     _algorithms.check_usage(usage, algorithm)
-    if _algorithms.can_only_agree(algorithm) and not is_stated:
+    if _algorithms.can_only_agree(algorithm) and not has_possession:
         raise AlgorithmError(
             f"a key of the type {algorithm} cannot sign, and so cannot sign a CSR. Name another key of the same owner "
             "in possession, or have the certificate issued from its public key alone, which private_key_info returns "
@@ -124,7 +131,10 @@ def check_archived(item: KeyItem, key: Any, usage: str, state_dir: str, check_mo
     receipt = _receipts.read_receipt(state_dir, key.facts.key_id)
     if receipt is not None and receipt.usage == usage:
         return None
-    reason = "is not archived" if receipt is None else f"is archived with the usage {receipt.usage}, not {usage}"
+
+    reason = "is not archived"
+    if receipt is not None:
+        reason = f"is archived with the usage {receipt.usage}, not {usage}"
     message = (
         f"the key {reason} (no receipt in {state_dir}), so it is not certified: data encrypted to it could be lost "
         "with it. Archive it with key_archive, or give require_receipt: false"

@@ -43,11 +43,16 @@ _CONTENT: Final = ("subject", "subject_alt_name", "extended_key_usage", "extensi
 def _show(content: request_profiles.Content) -> str:
     """What a request says, in the options' words: ``subject "CN=a", subject_alt_name DNS:a, DNS:b``."""
     facts = content.facts()
-    stated = {name: facts[name] for name in _CONTENT if facts[name]}
-    return ", ".join(
-        f'{name} "{value}"' if isinstance(value, str) else f"{name} {', '.join(value)}"
-        for name, value in stated.items()
-    )
+    descriptions = []
+    for name in _CONTENT:
+        value = facts[name]
+        if not value:
+            continue
+        if isinstance(value, str):
+            descriptions.append(f'{name} "{value}"')
+        else:
+            descriptions.append(f"{name} {', '.join(value)}")
+    return ", ".join(descriptions)
 
 
 @dataclass(frozen=True)
@@ -98,15 +103,17 @@ class TokenKey:
             )
         if item.get("challenge_password"):
             raise OptionError("challenge_password: the token does not let this key sign another CSR; omit the option")
+
+        _pem, stored = self.kept
         if not any(item.get(name) for name in _CONTENT):
-            return self.kept[1]
-        wanted = request_profiles.read_wanted(item, usage, facts.key_id, facts.algorithm)
-        if self.kept[1] not in (wanted, request_profiles.omit_derived_emails(wanted, item)):
+            return stored
+        desired = request_profiles.read_wanted(item, usage, facts.key_id, facts.algorithm)
+        if stored not in (desired, request_profiles.omit_derived_emails(desired, item)):
             raise OptionError(
-                f"subject: the CSR that was created with this key has {_show(self.kept[1])}, and its token does not "
+                f"subject: the CSR that was created with this key has {_show(stored)}, and its token does not "
                 "let it sign another. Give the same values, omit the options, or replace the key"
             )
-        return self.kept[1]
+        return stored
 
     def request(self, content: request_profiles.Content) -> bytes:
         """The PEM of the request.
@@ -138,14 +145,15 @@ class TokenKeys:
         Raises:
             OptionError: an item has no PIN, or options of a key file.
         """
-        asked = []
+        requested = []
         for item in items:
             with named(item["key"]):
                 if item["passphrase"] is not None:
                     raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
                 uri = reference.parse(item["key"]).uri
-                asked.append(Asked(item["key"], uri, session.choose_pin(item.get("pin"), uri)))
-        self._tokens = OpenTokens(asked, lock_folder(state_dir, check_mode), missing_ok=check_mode)
+                pin = session.choose_pin(item.get("pin"), uri)
+                requested.append(Asked(item["key"], uri, pin))
+        self._tokens = OpenTokens(requested, lock_folder(state_dir, check_mode), missing_ok=check_mode)
         self._kept = KeptRequests(state_dir)
 
     def __enter__(self) -> TokenKeys:
@@ -193,16 +201,23 @@ class TokenKeys:
             StateError: the kept request is damaged.
         """
         token = self._tokens.of(item["key"])
-        pair = token.key(reference.parse(item["key"]).uri) if token else None
-        if token is None or pair is None:
+        if token is None:
             return None
+        pair = token.key(reference.parse(item["key"]).uri)
+        if pair is None:
+            return None
+
         token_halves.require_own(pair.private)
         facts = token_facts.facts_of(pair.private)
         if facts.bound_usage in usages.SIGNING:
             return TokenKey(facts, pair.private.handle, signing.give_pin(pair.private.attributes, token.pin))
         if not token.copies:
             return TokenKey(facts, pair.private.handle, on_card=True)
-        kept = self._kept.read(facts.key_id)
-        if kept is not None and (kept[1] is None or kept[1].key_id != facts.key_id):
-            raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {kept[2]}")
-        return TokenKey(facts, pair.private.handle, kept=kept[:2] if kept else None)
+
+        stored = self._kept.read(facts.key_id)
+        if stored is None:
+            return TokenKey(facts, pair.private.handle)
+        pem, content, path = stored
+        if content is None or content.key_id != facts.key_id:
+            raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {path}")
+        return TokenKey(facts, pair.private.handle, kept=(pem, content))

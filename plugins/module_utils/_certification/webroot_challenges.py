@@ -30,12 +30,12 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
     umask = os.umask(0o022)
     try:
         os.makedirs(directory, 0o755, exist_ok=True)
-        for token, proof in challenges.items():
-            descriptor, draft = tempfile.mkstemp(dir=directory)
+        for token, key_authorization in challenges.items():
+            descriptor, temporary_path = tempfile.mkstemp(dir=directory)
             with os.fdopen(descriptor, "w", encoding="ascii") as file:
                 os.fchmod(descriptor, 0o644)
-                file.write(proof)
-            os.replace(draft, os.path.join(directory, token))
+                file.write(key_authorization)
+            os.replace(temporary_path, os.path.join(directory, token))
     except OSError as error:
         raise explain_error(error, directory) from error
     finally:

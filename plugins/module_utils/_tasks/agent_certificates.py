@@ -55,43 +55,68 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
     paths = _list_paths(params)
-    names = [f"{purpose}_certificate" for purpose in _choose_purposes(params)]
-    missing = [name for name in names if safe_files.read_existing(paths[name], KEY_FILE_LIMIT) is None]
+    options = [f"{purpose}_certificate" for purpose in _choose_purposes(params)]
+    missing = [option for option in options if safe_files.read_existing(paths[option], KEY_FILE_LIMIT) is None]
+
     _check_kept(params, missing)
-    kept = {
-        paths[name]: _load_certificate(safe_files.read_file(paths[name], KEY_FILE_LIMIT), name)
-        for name in names
-        if name not in missing
-    }
-    agent_certificate.require_unexpired(kept, times.now())
-    trial_keys = {"encryption_key": params.get("encryption_key"), "wrapping_key": params.get("wrapping_key")}
-    tried = [name for name in _TRIALS if trial_keys[name] is not None]
-    if (missing or tried) and not _to_come(task):
-        with personal_keys.opened(params, [*(["signing_key"] if missing else []), *tried]) as keys:
-            files = _issue(params, missing, keys[0]) if missing else []
-            for name, key in zip(tried, keys[len(keys) - len(tried) :]):
-                _TRIALS[name](name, _find_certificate(params, files, name.replace("_key", "_certificate")), key)
+    existing = {}
+    for option in options:
+        if option not in missing:
+            existing[paths[option]] = _read_certificate_file(paths[option], option)
+    agent_certificate.require_unexpired(existing, times.now())
+
+    keys_to_test = _list_keys_to_test(params)
+    if (missing or keys_to_test) and not _to_come(task):
+        files = _issue_and_test(params, missing, keys_to_test)
         if files and not task.check_mode:
             safe_files.write_new(files)
-    return FlowResult(bool(missing), [_describe(paths[name], name in missing, task.check_mode) for name in names])
+
+    rows = [_describe(paths[option], option in missing, task.check_mode) for option in options]
+    return FlowResult(bool(missing), rows)
+
+
+def _list_keys_to_test(params: protocol.Options) -> list[str]:
+    """Return the names of the options in which the task gives a decryption key."""
+    locations = {"encryption_key": params.get("encryption_key"), "wrapping_key": params.get("wrapping_key")}
+    return [option for option in _TRIALS if locations[option] is not None]
+
+
+def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: list[str]) -> list[safe_files.NewFile]:
+    """Issue the missing certificates and test the decryption keys. Return the new files without writing them."""
+    key_options = []
+    if missing:
+        key_options.append("signing_key")
+    key_options.extend(keys_to_test)
+
+    files = []
+    with personal_keys.opened(params, key_options) as private_keys:
+        keys = dict(zip(key_options, private_keys))
+        if missing:
+            files = _issue(params, missing, keys["signing_key"])
+        for option in keys_to_test:
+            certificate = _find_certificate(params, files, option.replace("_key", "_certificate"))
+            _TRIALS[option](option, certificate, keys[option])
+    return files
 
 
 def _describe(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
     """A certificate's row of the result. The file of a team's own authority may hold more than the certificate."""
     if is_new and check_mode:
         return {"path": path, "changed": True, "certificate": None}
-    certificate = _load_certificate(safe_files.read_file(path, KEY_FILE_LIMIT), "certificate")
+    certificate = _read_certificate_file(path, "certificate")
     text = certificate.public_bytes(serialization.Encoding.PEM).decode("ascii")
     return {"path": path, "changed": is_new, "certificate": text}
 
 
-def _find_certificate(params: protocol.Options, files: list[safe_files.NewFile], name: str) -> Any:
+def _find_certificate(params: protocol.Options, new_files: list[safe_files.NewFile], option: str) -> Any:
     """The certificate of this option, which is there or about to be written."""
     paths = _list_paths(params)
-    if name not in paths:
-        raise OptionError(f"{name}: is missing, but is required to test {name.replace('_certificate', '_key')}")
-    made = [file.content for file in files if file.path == paths[name]]
-    return _load_certificate(made[0] if made else safe_files.read_file(paths[name], KEY_FILE_LIMIT), name)
+    if option not in paths:
+        raise OptionError(f"{option}: is missing, but is required to test {option.replace('_certificate', '_key')}")
+    for file in new_files:
+        if file.path == paths[option]:
+            return _load_certificate(file.content, option)
+    return _read_certificate_file(paths[option], option)
 
 
 def _list_paths(params: protocol.Options) -> dict[str, str]:
@@ -108,27 +133,33 @@ def _list_paths(params: protocol.Options) -> dict[str, str]:
 
 
 def _choose_purposes(params: protocol.Options) -> list[str]:
-    has_both = [params.get("wrapping_request") is not None, params.get("wrapping_certificate") is not None]
-    if has_both[0] != has_both[1]:
+    has_wrapping_csr = params.get("wrapping_request") is not None
+    has_wrapping_certificate = params.get("wrapping_certificate") is not None
+    if has_wrapping_csr != has_wrapping_certificate:
         raise OptionError("wrapping_certificate: it must be used together with wrapping_request; give both or neither")
-    wrapping = ["wrapping"] if has_both[0] else []
-    return ["signing", "encryption", *wrapping]
+
+    purposes = ["signing", "encryption"]
+    if has_wrapping_csr:
+        purposes.append("wrapping")
+    return purposes
 
 
 def _check_kept(params: protocol.Options, missing: list[str]) -> None:
     """Raise OptionError when an existing certificate is not for the key of its request."""
     paths = _list_paths(params)
     for purpose in _choose_purposes(params):
-        name = f"{purpose}_certificate"
-        request = safe_files.read_existing(paths[f"{purpose}_request"], KEY_FILE_LIMIT)
-        if name in missing or request is None:
+        option = f"{purpose}_certificate"
+        csr_file = safe_files.read_existing(paths[f"{purpose}_request"], KEY_FILE_LIMIT)
+        if option in missing or csr_file is None:
             continue
-        asked = _request_in(request.content, f"{purpose}_request")
-        kept = _load_certificate(safe_files.read_file(paths[name], KEY_FILE_LIMIT), name)
-        ids = [identity.key_id_of_public_key(request.public_key()) for request in (asked, kept)]
-        if ids[0] != ids[1]:
+
+        csr = _request_in(csr_file.content, f"{purpose}_request")
+        certificate = _read_certificate_file(paths[option], option)
+        requested_key_id = identity.key_id_of_public_key(csr.public_key())
+        certified_key_id = identity.key_id_of_public_key(certificate.public_key())
+        if requested_key_id != certified_key_id:
             raise OptionError(
-                f"{name}: the certificate at {paths[name]} is for another key than {purpose}_request; if the agent "
+                f"{option}: the certificate at {paths[option]} is for another key than {purpose}_request; if the agent "
                 "has new keys, move its old certificates away"
             )
 
@@ -136,45 +167,65 @@ def _check_kept(params: protocol.Options, missing: list[str]) -> None:
 def _to_come(task: HostTask[protocol.Options]) -> bool:
     """Whether this check run would have made key and requests only now."""
     params = task.params
-    files = _list_paths(params)
-    paths = [files[f"{purpose}_request"] for purpose in _choose_purposes(params)]
-    if not reference.is_token(params["signing_key"]):
-        paths.append(reference.parse_path(params["signing_key"]).path)
-    return task.check_mode and any(safe_files.read_existing(path, KEY_FILE_LIMIT) is None for path in paths)
-
-
-def _issue(params: protocol.Options, missing: list[str], key: Any) -> list[safe_files.NewFile]:
     paths = _list_paths(params)
-    requests = {
-        purpose: _request(paths[f"{purpose}_request"], f"{purpose}_request") for purpose in _choose_purposes(params)
-    }
-    key_ids = {purpose: identity.key_id_of_public_key(request.public_key()) for purpose, request in requests.items()}
-    if key_ids["signing"] != identity.key_id_of_private_key(key):
+    inputs = [paths[f"{purpose}_request"] for purpose in _choose_purposes(params)]
+    if not reference.is_token(params["signing_key"]):
+        inputs.append(reference.parse_path(params["signing_key"]).path)
+    return task.check_mode and any(safe_files.read_existing(path, KEY_FILE_LIMIT) is None for path in inputs)
+
+
+def _issue(params: protocol.Options, missing: list[str], signing_key: Any) -> list[safe_files.NewFile]:
+    paths = _list_paths(params)
+    csrs = {}
+    for purpose in _choose_purposes(params):
+        option = f"{purpose}_request"
+        csrs[purpose] = _request(paths[option], option)
+    _check_csr_keys(csrs, signing_key)
+
+    if "signing_certificate" in missing:
+        signing_certificate = None
+        issuer = csrs["signing"].subject
+    else:
+        signing_certificate = _find_certificate(params, [], "signing_certificate")
+        issuer = signing_certificate.subject
+    issuer_key_identifier = certificate_signature.identify_issuer(signing_key.public_key(), signing_certificate)
+
+    files = []
+    for option in missing:
+        csr = csrs[option.removesuffix("_certificate")]
+        content = _make_certificate(csr, issuer, issuer_key_identifier, signing_key, params["days"])
+        files.append(safe_files.NewFile(paths[option], content, 0o644))
+    return files
+
+
+def _check_csr_keys(csrs: dict[str, x509.CertificateSigningRequest], signing_key: Any) -> None:
+    """Raise OptionError unless the signing CSR is for the signing key, and each CSR is for a different key."""
+    key_ids = {purpose: identity.key_id_of_public_key(csr.public_key()) for purpose, csr in csrs.items()}
+    if key_ids["signing"] != identity.key_id_of_private_key(signing_key):
         raise OptionError("signing_request: it belongs to another key than signing_key")
-    for number, (purpose, key_id) in enumerate(key_ids.items()):
-        if key_id in list(key_ids.values())[:number]:
+
+    used_key_ids = set()
+    for purpose, key_id in key_ids.items():
+        if key_id in used_key_ids:
             raise OptionError(
                 f"{purpose}_request: its key is already used for another purpose; an agent needs a separate key for "
                 "each"
             )
-    kept = None if "signing_certificate" in missing else _find_certificate(params, [], "signing_certificate")
-    issuer = (kept or requests["signing"]).subject
-    identifier = certificate_signature.identify_issuer(key.public_key(), kept)
-    named = {f"{purpose}_certificate": request for purpose, request in requests.items()}
-    return [
-        safe_files.NewFile(paths[name], _make_certificate(named[name], issuer, identifier, key, params["days"]), 0o644)
-        for name in missing
-    ]
+        used_key_ids.add(key_id)
 
 
 def _request(path: str, option: str) -> x509.CertificateSigningRequest:
     existing = safe_files.read_existing(path, KEY_FILE_LIMIT)
     if existing is None:
         raise KeyNotFound(f"{option}: there is no CSR at {path}; create it with csr first")
-    request = _request_in(existing.content, option)
-    if not request_profiles.is_sound(request):
+    csr = _request_in(existing.content, option)
+    if not request_profiles.is_sound(csr):
         raise OptionError(f"{option}: its signature does not verify; create it again with csr")
-    return request
+    return csr
+
+
+def _read_certificate_file(path: str, option: str) -> Any:
+    return _load_certificate(safe_files.read_file(path, KEY_FILE_LIMIT), option)
 
 
 def _request_in(content: bytes, option: str) -> Any:
@@ -199,23 +250,25 @@ def _parse(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ..
 
 
 def _make_certificate(
-    request: x509.CertificateSigningRequest,
+    csr: x509.CertificateSigningRequest,
     issuer: x509.Name,
-    identifier: x509.AuthorityKeyIdentifier,
-    key: Any,
+    issuer_key_identifier: x509.AuthorityKeyIdentifier,
+    signing_key: Any,
     days: int,
 ) -> bytes:
     if not 1 <= days <= 36500:
         raise OptionError("days: it must be 1 to 36500")
     now = times.now()
-    builder = x509.CertificateBuilder(issuer, request.subject, request.public_key(), x509.random_serial_number())
+    builder = x509.CertificateBuilder(issuer, csr.subject, csr.public_key(), x509.random_serial_number())
     # An hour back: the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=days))
-    own = [x509.SubjectKeyIdentifier.from_public_key(request.public_key()), identifier]
-    for extension in request.extensions:
-        if extension.oid not in (value.oid for value in own):
+
+    key_identifiers = [x509.SubjectKeyIdentifier.from_public_key(csr.public_key()), issuer_key_identifier]
+    overridden_oids = [identifier.oid for identifier in key_identifiers]
+    for extension in csr.extensions:
+        if extension.oid not in overridden_oids:
             builder = builder.add_extension(extension.value, extension.critical)
-    for value in own:
-        builder = builder.add_extension(value, critical=False)
-    return certificate_signature.sign(builder, key).public_bytes(serialization.Encoding.PEM)
+    for identifier in key_identifiers:
+        builder = builder.add_extension(identifier, critical=False)
+    return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

@@ -1,6 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
+
 """A recovery agent's ML-KEM key and its certificate, signed with the agent's signing key.
 
 The key cannot sign, so it has no certificate request: the certificate is made from its public half. An existing key or
@@ -50,38 +51,46 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     check_new_passphrase(params["passphrase"])
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
-    existing = safe_files.read_key_file(params["key"], KEY_FILE_LIMIT)
-    certificate = safe_files.read_existing(params["certificate"], KEY_FILE_LIMIT)
-    made = [path for path, file in ((params["key"], existing), (params["certificate"], certificate)) if file is None]
-    rows = [protocol.Row(path=path, changed=path in made) for path in (params["key"], params["certificate"])]
-    rows[1]["certificate"] = _read_kept(params["certificate"], certificate.content) if certificate else None
-    if certificate and not existing:
-        raise OptionError(
-            f"certificate: {params['certificate']} exists without its key, {params['key']}. Restore the key. If it is "
-            "lost, generate all keys again in another directory, and have the agent replaced "
-            "(docs/reference/agents.md)"
-        )
-    new: list[safe_files.NewFile] = []
+
+    existing_key = safe_files.read_key_file(params["key"], KEY_FILE_LIMIT)
+    existing_certificate = safe_files.read_existing(params["certificate"], KEY_FILE_LIMIT)
+    key_row = protocol.Row(path=params["key"], changed=existing_key is None)
+    certificate_row = protocol.Row(path=params["certificate"], changed=existing_certificate is None, certificate=None)
+    rows = [key_row, certificate_row]
+    if existing_certificate:
+        certificate_row["certificate"] = _read_kept(params["certificate"], existing_certificate.content)
+        if not existing_key:
+            raise OptionError(
+                f"certificate: {params['certificate']} exists without its key, {params['key']}. Restore the key. If "
+                "it is lost, generate all keys again in another directory, and have the agent replaced "
+                "(docs/reference/agents.md)"
+            )
+
+    new_files: list[safe_files.NewFile] = []
     try:
-        key = _read_key(existing.content, params) if existing else post_quantum_keys.make(params["algorithm"])
-        if not existing:
+        if existing_key:
+            key = _read_key(existing_key.content, params)
+        else:
+            key = post_quantum_keys.make(params["algorithm"])
             _mistaken_secrets.refuse_new("passphrase", params["passphrase"])
-            new.append(safe_files.NewFile(params["key"], _serialize(key, params["passphrase"]), 0o600))
-        if certificate:
-            _require_same_key(certificate.content, key)
+            new_files.append(safe_files.NewFile(params["key"], _serialize(key, params["passphrase"]), 0o600))
+
+        if existing_certificate:
+            _require_same_key(existing_certificate.content, key)
         elif not task.check_mode:
-            new.append(safe_files.NewFile(params["certificate"], _certify(params, key), 0o644))
+            certificate = _certify(params, key)
+            new_files.append(safe_files.NewFile(params["certificate"], certificate, 0o644))
+            certificate_row["certificate"] = certificate.decode("ascii")
     except MissingLibrary as error:
         if params["required"]:
             raise
-        if certificate:  # it is handed over as it is
+        if existing_certificate:  # it is returned unchecked
             return FlowResult(False, rows, warnings=[f"the post-quantum key was not checked: {error}"])
         return FlowResult(False, [], warnings=[f"the agent has no post-quantum key: {error}"])
-    if new and not task.check_mode:
-        safe_files.write_new(new)
-        if not certificate:
-            rows[1]["certificate"] = new[-1].content.decode("ascii")
-    return FlowResult(bool(made), rows)
+
+    if new_files and not task.check_mode:
+        safe_files.write_new(new_files)
+    return FlowResult(key_row["changed"] or certificate_row["changed"], rows)
 
 
 def _read_kept(path: str, content: bytes) -> str:
@@ -119,19 +128,30 @@ def _require_same_key(content: bytes, key: Any) -> None:
 
 def _certify(params: protocol.Options, key: Any) -> bytes:
     """PEM of a certificate that allows keyEncipherment and nothing else."""
-    signing = agent_certificate.read_certificate(
-        safe_files.read_file(params["signing_certificate"], KEY_FILE_LIMIT), "signing_certificate", None
-    )
-    issuer = x509.load_der_x509_certificate(signing)
+    issuer_file = safe_files.read_file(params["signing_certificate"], KEY_FILE_LIMIT)
+    issuer_der = agent_certificate.read_certificate(issuer_file, "signing_certificate", None)
+    issuer = x509.load_der_x509_certificate(issuer_der)
     name = issuer.subject
+
     now = times.now()
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
     # An hour back: the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=params["days"]))
-    builder = builder.add_extension(x509.BasicConstraints(False, None), critical=True)
-    usage = x509.KeyUsage(False, False, True, False, False, False, False, False, False)
+    builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+    usage = x509.KeyUsage(
+        digital_signature=False,
+        content_commitment=False,
+        key_encipherment=True,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=False,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
     builder = builder.add_extension(usage, critical=True)
     builder = builder.add_extension(certificate_signature.identify_issuer(issuer.public_key(), issuer), critical=False)
+
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
         return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -45,8 +45,9 @@ _LIMIT = 1024 * 1024
 #: Of a new file that no mode is named for, and the widest: whoever can write a request can have another key certified
 #: under this name.
 _MODE = 0o644
-#: The same two for a request with a challenge password.
-_SECRET_MODE, _WIDEST_SECRET_MODE = 0o600, 0o640
+#: The default and the widest mode for a CSR with a challenge password.
+_SECRET_MODE = 0o600
+_WIDEST_SECRET_MODE = 0o640
 
 
 @dataclass(frozen=True)
@@ -98,73 +99,88 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.AskReply, proto
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
-        opened = _open_tokens(task, state_dir, stack)
-        planned = [_plan(item, state_dir, task.check_mode, opened) for item in task.params["keys"]]  # 1
+        tokens = _open_tokens(task, state_dir, stack)
+        plans = [_plan(item, state_dir, task.check_mode, tokens) for item in task.params["keys"]]  # 1
         if task.step == protocol.ASK.name:
-            unconfirmed = _list_unconfirmed(planned, state_dir, task.read_relay(protocol.ASK))
+            unconfirmed = _list_unconfirmed(plans, state_dir, task.read_relay(protocol.ASK))
             if unconfirmed:
                 return FlowResult(False, [], relay=protocol.AskReply(unconfirmed=unconfirmed))
-        return _request(task, planned)
+        return _request(task, plans)
 
 
 def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> Any:
     """The keys on tokens, open until the end of the task; None without any."""
-    named = [plan for item in task.params["keys"] for plan in (item, item.get("possession")) if plan is not None]
-    items = [plan for plan in named if reference.is_token(plan["key"])]
-    for plan in named:
-        if plan.get("pin") is not None and plan not in items:
-            raise OptionError(f"{plan['key']}: pin: a key file has a passphrase, not a PIN: give passphrase")
-    if not items:
+    all_keys: list[protocol.KeyAccess] = []
+    for item in task.params["keys"]:
+        all_keys.append(item)
+        possession = item.get("possession")
+        if possession is not None:
+            all_keys.append(possession)
+
+    token_keys = []
+    for key in all_keys:
+        if reference.is_token(key["key"]):
+            token_keys.append(key)
+        elif key.get("pin") is not None:
+            raise OptionError(f"{key['key']}: pin: a key file has a passphrase, not a PIN: give passphrase")
+    if not token_keys:
         return None
     # Not at the top: keys in files need nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.requests_by_tokens import TokenKeys
 
-    return stack.enter_context(TokenKeys(items, state_dir, task.check_mode))
+    return stack.enter_context(TokenKeys(token_keys, state_dir, task.check_mode))
 
 
 def _list_unconfirmed(
-    planned: Sequence[_Planned], state_dir: str, relay: protocol.AskRequest | None
+    plans: Sequence[_Planned], state_dir: str, relay: protocol.AskRequest | None
 ) -> list[protocol.UnconfirmedKey]:
     """The nonsigning keys that are to be certified on the strength of their receipts, and that nobody has confirmed."""
     confirmed = relay["confirmed"] if relay else {}
-    asked: list[protocol.UnconfirmedKey] = []
-    for plan in planned:
+    unconfirmed: list[protocol.UnconfirmedKey] = []
+    for plan in plans:
         if plan.key is None or not plan.rewrites or plan.usage in usages.SIGNING or not plan.item["require_receipt"]:
             continue
         key_id = plan.key.facts.key_id
         receipt = _receipts.read_receipt(state_dir, key_id)
         # In check mode it may be missing, and the plan has a warning.
         if receipt is not None and confirmed.get(key_id) != receipt.sealed_key:
-            asked.append({"key": plan.item["key"], "key_id": key_id, "sealed_key": receipt.sealed_key})
-    return asked
+            unconfirmed.append({"key": plan.item["key"], "key_id": key_id, "sealed_key": receipt.sealed_key})
+    return unconfirmed
 
 
 def _request(
-    task: HostTask[protocol.Options], planned: Sequence[_Planned]
+    task: HostTask[protocol.Options], plans: Sequence[_Planned]
 ) -> FlowResult[protocol.AskReply, protocol.Row]:
-    changed = [plan.rewrites or plan.adjusts for plan in planned]
+    changes = [plan.rewrites or plan.adjusts for plan in plans]
     written: dict[str, bytes] = {}
     if not task.check_mode:
-        written = _carry_out(planned)
-    return FlowResult(
-        any(changed),
-        [_make_row(plan, is_changed, written.get(plan.path)) for plan, is_changed in zip(planned, changed)],
-        diff=[_compare(plan) for plan, is_changed in zip(planned, changed) if is_changed],
-        warnings=[plan.warning for plan in planned if plan.warning],
-    )
+        written = _carry_out(plans)
+
+    rows = []
+    diff = []
+    for plan, changed in zip(plans, changes):
+        rows.append(_make_row(plan, changed, written.get(plan.path)))
+        if changed:
+            diff.append(_compare(plan))
+    warnings = [plan.warning for plan in plans if plan.warning]
+    return FlowResult(any(changes), rows, diff=diff, warnings=warnings)
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every request has an absolute path of its own, which is no key's."""
-    files = [item["key"] for item in items if not reference.is_token(item["key"])]
-    taken = {os.path.realpath(reference.parse_path(key).path): "is a key file" for key in files}
+    conflicts = {}
+    for item in items:
+        if not reference.is_token(item["key"]):
+            key_path = reference.parse_path(item["key"]).path
+            conflicts[os.path.realpath(key_path)] = "is a key file"
+
     for item in items:
         if not os.path.isabs(item["path"]):
             raise OptionError(f"path: {item['path']!r} is not an absolute path")
-        place = os.path.realpath(item["path"])
-        if place in taken:
-            raise OptionError(f"path: {item['path']} {taken[place]}; give each CSR a file of its own")
-        taken[place] = "is named twice"
+        real_path = os.path.realpath(item["path"])
+        if real_path in conflicts:
+            raise OptionError(f"path: {item['path']} {conflicts[real_path]}; give each CSR a file of its own")
+        conflicts[real_path] = "is named twice"
 
 
 def _plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
@@ -179,14 +195,17 @@ def _plan_readable(item: protocol.KeyItem, state_dir: str, check_mode: bool, tok
     mode = _read_mode(item["mode"])
     key = keys.read_key(item, check_mode, tokens)
     if key is None:
-        request_profiles.names(item)
+        request_profiles.names(item)  # validates the names
         return _Planned(item, path, mode)
+
     usage = keys.usage_of(item, key)
     warning = keys.check_archived(item, key, usage, state_dir, check_mode)
     statement = keys.statement_of(item, key, tokens)
     content = keys.content_of(item, key, usage, statement)
-    existing, before = _read_existing(path, statement.read if statement else request_profiles.read)
-    if before != content:
+
+    parse = statement.read if statement else request_profiles.read
+    existing, existing_content = _read_existing(path, parse)
+    if existing_content != content:
         safe_files.check_target(path, item["owner"], item["group"])
     if content.challenge_password:
         mode = _choose_secret_mode(mode, existing)
@@ -198,7 +217,7 @@ def _plan_readable(item: protocol.KeyItem, state_dir: str, check_mode: bool, tok
         usage=usage,
         content=content,
         existing=existing,
-        before=before,
+        before=existing_content,
         warning=warning,
         statement=statement,
     )
@@ -221,37 +240,39 @@ def _read_mode(text: str | None) -> int | None:
 def _choose_secret_mode(mode: int | None, existing: safe_files.ExistingFile | None) -> int:
     if mode is not None and mode & ~_WIDEST_SECRET_MODE:
         raise OptionError("mode: everybody could read the challenge password in the CSR; use '0600' or '0640'")
-    return mode or (existing.mode if existing and not existing.mode & ~_WIDEST_SECRET_MODE else _SECRET_MODE)
+    if mode:
+        return mode
+    if existing and not existing.mode & ~_WIDEST_SECRET_MODE:
+        return existing.mode
+    return _SECRET_MODE
 
 
 def _read_existing(
-    path: str, read: Callable[[bytes], request_profiles.Content | None]
+    path: str, parse: Callable[[bytes], request_profiles.Content | None]
 ) -> tuple[safe_files.ExistingFile | None, request_profiles.Content | None]:
     existing = safe_files.read_existing(path, _LIMIT)
     if existing is None:
         return None, None
     try:
-        return existing, read(existing.content)
+        return existing, parse(existing.content)
     except FormatError as error:
         raise FileError(
             f"{path}: {error}; it is not overwritten, and may be the only copy of a key. Give another path"
         ) from error
 
 
-def _carry_out(planned: Sequence[_Planned]) -> dict[str, bytes]:
+def _carry_out(plans: Sequence[_Planned]) -> dict[str, bytes]:
     """Sign, then write; the contents that were written by path."""
-    signed = [plan for plan in planned if plan.rewrites]
-    contents = [_sign(plan) for plan in signed]  # 2
-    files = [
-        safe_files.NewFile(plan.path, content, **plan.protection, inherits=True)
-        for plan, content in zip(signed, contents)
-    ]
+    to_sign = [plan for plan in plans if plan.rewrites]
+    csrs = {plan.path: _sign(plan) for plan in to_sign}  # 2
+    files = [safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherits=True) for plan in to_sign]
     if files:
-        safe_files.replace_all(files, [plan.existing for plan in signed])  # 3
-    for plan in planned:
+        safe_files.replace_all(files, [plan.existing for plan in to_sign])  # 3
+
+    for plan in plans:
         if plan.adjusts and plan.existing is not None:
             safe_files.set_attributes(plan.existing, plan.mode, plan.item["owner"], plan.item["group"])
-    return {plan.path: content for plan, content in zip(signed, contents)}
+    return csrs
 
 
 def _sign(plan: _Planned) -> bytes:
@@ -261,6 +282,7 @@ def _sign(plan: _Planned) -> bytes:
         return bytes(plan.statement.write(plan.content, plan.key.facts.public_key))
     if not isinstance(plan.key, PrivateKey):
         return bytes(plan.key.request(plan.content))
+
     content = plan.content
     facts = plan.key.facts
     key = key_file.check_fully(plan.key)
@@ -276,46 +298,64 @@ def _sign(plan: _Planned) -> bytes:
 
 
 def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.Row:
-    kept = plan.existing.content if plan.existing and not plan.rewrites else None
-    request = None if plan.content and plan.content.challenge_password else written or kept
-    facts = plan.content.facts() if plan.content else None
-    return {
+    row: protocol.Row = {
         "key": plan.item["key"],
         "path": plan.path,
         "usage": plan.usage or plan.item["usage"],
         "changed": changed,
-        "algorithm": plan.key.facts.algorithm if plan.key else None,
-        "key_id": facts["key_id"] if facts else None,
-        "subject": facts["subject"] if facts else None,
-        "subject_alt_name": facts["subject_alt_name"] if facts else None,
-        "key_usage": facts["key_usage"] if facts else None,
-        "extended_key_usage": facts["extended_key_usage"] if facts else None,
-        "certificate_authority": facts["certificate_authority"] if facts else None,
-        "extensions": facts["extensions"] if facts else None,
-        "request": request.decode("ascii", "replace") if request else None,
+        "algorithm": None,
+        "key_id": None,
+        "subject": None,
+        "subject_alt_name": None,
+        "key_usage": None,
+        "extended_key_usage": None,
+        "certificate_authority": None,
+        "extensions": None,
+        "request": None,
     }
+    if plan.content is None:  # the key does not exist yet
+        return row
+
+    facts = plan.content.facts()
+    row["algorithm"] = plan.key.facts.algorithm
+    row["key_id"] = facts["key_id"]
+    row["subject"] = facts["subject"]
+    row["subject_alt_name"] = facts["subject_alt_name"]
+    row["key_usage"] = facts["key_usage"]
+    row["extended_key_usage"] = facts["extended_key_usage"]
+    row["certificate_authority"] = facts["certificate_authority"]
+    row["extensions"] = facts["extensions"]
+
+    csr = written
+    if plan.existing and not plan.rewrites:
+        csr = plan.existing.content
+    if csr and not plan.content.challenge_password:
+        row["request"] = csr.decode("ascii", "replace")
+    return row
 
 
 def _compare(plan: _Planned) -> Diff:
-    after: Mapping[str, object] = (
-        plan.content.facts() if plan.content else {"key_id": "of a key that is not generated yet"}
-    )
-    before: Mapping[str, object] = plan.before.facts() if plan.before else {}
+    before: dict[str, object] = {}
+    if plan.before:
+        before.update(plan.before.facts())
     if plan.existing:
-        before = {
-            **before,
-            "mode": f"{plan.existing.mode:04o}",
-            "owner": plan.existing.owner,
-            "group": plan.existing.group,
-        }
+        before["mode"] = f"{plan.existing.mode:04o}"
+        before["owner"] = plan.existing.owner
+        before["group"] = plan.existing.group
+
+    after: dict[str, object] = {"key_id": "of a key that is not generated yet"}
+    if plan.content:
+        after = dict(plan.content.facts())
+    if plan.rewrites or plan.existing is None:
+        mode = plan.protection["mode"]
+    elif plan.mode:
+        mode = plan.mode
+    else:
+        mode = plan.existing.mode
     owner = plan.item["owner"]
     group = plan.item["group"]
-    mode = plan.protection["mode"] if plan.rewrites or plan.existing is None else plan.mode or plan.existing.mode
-    after = {
-        **after,
-        "mode": f"{mode:04o}",
-        "owner": before.get("owner") if owner is None else owner,
-        "group": before.get("group") if group is None else group,
-    }
+    after["mode"] = f"{mode:04o}"
+    after["owner"] = before.get("owner") if owner is None else owner
+    after["group"] = before.get("group") if group is None else group
     after = {name: value for name, value in after.items() if value is not None}
     return {"before_header": plan.path, "after_header": plan.path, "before": before, "after": after}

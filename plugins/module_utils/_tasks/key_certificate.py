@@ -49,29 +49,41 @@ _MODE = 0o644
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
     if task.step in (protocol.PUBLISH.name, protocol.WITHDRAW.name):
-        # Not at the top: only an ACME order needs it.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import webroot_challenges
-
-        change = webroot_challenges.publish if task.step == protocol.PUBLISH.name else webroot_challenges.withdraw
-        published = task.read_relay(protocol.PUBLISH)  # both steps have the same relay
-        change(published["webroot"], published["challenges"])
+        _update_challenges(task)
         return FlowResult(False, [])
+
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    if task.step == protocol.WRITE.name:
-        request = task.read_relay(protocol.WRITE)
-        for refused in request["refused"]:
-            refused_replies.keep(state_dir, refused)
-        rows = _write(request["write"], {item["certificate"]: item for item in task.params["keys"]}, state_dir)
-        for path in request["remove"]:
-            safe_files.remove(path)
-        for row in rows:
-            refused_replies.forget(state_dir, row["path"])
-        notes: protocol.WriteReply = {
-            one["path"]: refused_replies.read_note(state_dir, one["path"]) for one in request["refused"]
-        }
-        return FlowResult(True, rows, relay=notes)
-    _check_paths(task.params["keys"])
-    return FlowResult(False, [_look_at(item, state_dir) for item in task.params["keys"]])
+    items = task.params["keys"]
+    if task.step != protocol.WRITE.name:
+        _check_paths(items)
+        return FlowResult(False, [_look_at(item, state_dir) for item in items])
+
+    request = task.read_relay(protocol.WRITE)
+    for refused in request["refused"]:
+        refused_replies.keep(state_dir, refused)
+    items_by_path = {item["certificate"]: item for item in items}
+    rows = _write(request["write"], items_by_path, state_dir)
+    for path in request["remove"]:
+        safe_files.remove(path)
+    for row in rows:
+        refused_replies.forget(state_dir, row["path"])
+
+    notes: protocol.WriteReply = {}
+    for refused in request["refused"]:
+        notes[refused["path"]] = refused_replies.read_note(state_dir, refused["path"])
+    return FlowResult(True, rows, relay=notes)
+
+
+def _update_challenges(task: HostTask[protocol.Options]) -> None:
+    """Publish or withdraw the ACME challenges in the webroot."""
+    # Not at the top: only an ACME order needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import webroot_challenges
+
+    request = task.read_relay(protocol.PUBLISH)  # both steps have the same relay
+    if task.step == protocol.PUBLISH.name:
+        webroot_challenges.publish(request["webroot"], request["challenges"])
+    else:
+        webroot_challenges.withdraw(request["webroot"], request["challenges"])
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
@@ -81,26 +93,31 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
         for option, path in (("path", item["path"]), ("certificate", item["certificate"])):
             if not os.path.isabs(path):
                 raise OptionError(f"{option}: {path!r} is not an absolute path")
-            place = os.path.realpath(path)
-            if place in taken:
+            real_path = os.path.realpath(path)
+            if real_path in taken:
                 raise OptionError(f"{option}: {path} is named twice; give each file a path of its own")
-            taken.add(place)
+            taken.add(real_path)
 
 
 def _look_at(item: protocol.KeyItem, state_dir: str) -> protocol.LookRow:
-    request = _read(item["path"], certificate_parts.REQUEST)
-    found = _read_certificate(item)
-    request_text = request.text if request else ""
-    certificate_text = found.text if found else ""
-    issued = "" if item["issued"] else _read_handed_over(item["certificate"] + protocol.HANDED_OVER)
-    has_both = bool(request_text and certificate_text)
-    note = installed_certificates.read_note(state_dir, found)
-    facts = _read_key_facts(item) if certificate_text and not (note and has_both) else None
+    csr_file = _read(item["path"], certificate_parts.REQUEST)
+    certificate_file = _read_certificate(item)
+    csr_text = csr_file.text if csr_file else ""
+    certificate_text = certificate_file.text if certificate_file else ""
+    issued = ""
+    if not item["issued"]:
+        issued = _read_handed_over(item["certificate"] + protocol.HANDED_OVER)
+
+    has_both = bool(csr_text and certificate_text)
+    note = installed_certificates.read_note(state_dir, certificate_file)
+    facts = None
+    if certificate_text and not (note and has_both):
+        facts = _read_key_facts(item)
     return {
-        "request": request_text,
+        "request": csr_text,
         "certificate": certificate_text,
         "issued": issued,
-        "digest": found.digest if found else "",
+        "digest": certificate_file.digest if certificate_file else "",
         "newer": has_both and _read_time_of_change(item["path"]) > _read_time_of_change(item["certificate"]),
         "asked": note.asked if note else "",
         "issuer_id": note.issuer_id if note else "",
@@ -121,16 +138,23 @@ def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
 
 
 def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
-    if item["certificate"].endswith(".next") and not key_bundles.is_wanted(item):  # it may be as a CA sent it
-        reply = _read_reply(item["certificate"])
-        request = _read(item["path"], certificate_parts.REQUEST)
-        return reply.keep_path(request.parts[0].key_id) if reply and request and request.parts else reply
-    if not key_bundles.is_wanted(item):
-        return _read(item["certificate"], certificate_parts.CERTIFICATE)
-    found = certificate_files.read(item["certificate"], item["passphrase"])
-    if found and item["key"] and key_bundles.is_keystore(found.file.content):
-        read_facts(item["key"], item["passphrase"])  # names a missing password
-    return found and replace(found, parts=tuple(found.certificates))
+    path = item["certificate"]
+    if key_bundles.is_wanted(item):
+        bundle = certificate_files.read(path, item["passphrase"])
+        if bundle is None:
+            return None
+        if item["key"] and key_bundles.is_keystore(bundle.file.content):
+            read_facts(item["key"], item["passphrase"])  # reports a missing password
+        return replace(bundle, parts=tuple(bundle.certificates))
+    if not path.endswith(".next"):
+        return _read(path, certificate_parts.CERTIFICATE)
+
+    # The certificate of a successor key may still be as the CA sent it.
+    reply = _read_reply(path)
+    csr_file = _read(item["path"], certificate_parts.REQUEST)
+    if reply and csr_file and csr_file.parts:
+        return reply.keep_path(csr_file.parts[0].key_id)
+    return reply
 
 
 def _read_time_of_change(path: str) -> int:
@@ -152,45 +176,54 @@ def _read_reply(path: str) -> CertificateFile | None:
 def _read_handed_over(path: str) -> str:
     """Its certificates. An error page becomes a text that the controller refuses, so that only this key fails."""
     reply = certificate_files.read_reply(path)
-    if reply and reply.problem and reply.file.content.strip() and not pem.names_private_key(reply.file.content):
+    if reply is None:
+        return ""
+    if reply.problem and reply.file.content.strip() and not pem.names_private_key(reply.file.content):
         return "unreadable"
-    reply = _check_kind(reply, path, certificate_parts.CERTIFICATE)
-    return reply.text if reply else ""
+    _check_kind(reply, path, certificate_parts.CERTIFICATE)
+    return reply.text
 
 
-def _check_kind(found: CertificateFile | None, path: str, kind: str) -> CertificateFile | None:
-    if found is None:
+def _check_kind(file: CertificateFile | None, path: str, kind: str) -> CertificateFile | None:
+    if file is None:
         return None
-    content = found.file.content
-    # What a killed program has left of a certificate counts as none.
-    if found.problem and content.strip() and not content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
+    content = file.file.content
+    # A certificate that a killed program has truncated counts as missing.
+    if file.problem and content.strip() and not content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
         raise FileError(f"{path}: it contains no {kind}, so it is not overwritten; give another path")
-    if pem.names_private_key(content) or any(part.kind != kind for part in found.parts):
+    if pem.names_private_key(content) or any(part.kind != kind for part in file.parts):
         raise FileError(f"{path}: it contains more than a {kind}, so it is not overwritten; give another path")
-    return found
+    return file
 
 
 def _write(
-    wanted: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
+    new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> list[protocol.WriteRow]:
-    files = []
-    seen = []
-    notes = []
+    new_files = []
+    old_files = []
+    state_files = []
     rows: list[protocol.WriteRow] = []
-    for new in wanted:
-        item = items[new["path"]]
-        existing = safe_files.read_existing(new["path"])
-        if (hashlib.sha256(existing.content).hexdigest() if existing else "") != new["digest"]:
-            raise FileError(f"{new['path']}: another process changed it meanwhile; run again")
-        certificates = certificate_reading.parse(new["content"].encode(), new["path"])
-        copies = installed_certificates.make_copy(state_dir, _read_certificate(item))
-        note = installed_certificates.Note(new["asked"], item["issuer_id"] or "", copies[0].path if copies else "")
-        notes += [*copies, installed_certificates.make_note(state_dir, certificates[0].der, note)]
-        files.append(_make_file(item, existing, certificates))
-        seen.append(existing)
-        rows.append({"path": new["path"], "replaced": note.replaced})
-    installed_certificates.store(notes)
-    safe_files.replace_all(files, seen)
+    for new in new_certificates:
+        path = new["path"]
+        item = items[path]
+        existing = safe_files.read_existing(path)
+        digest = hashlib.sha256(existing.content).hexdigest() if existing else ""
+        if digest != new["digest"]:
+            raise FileError(f"{path}: another process changed it meanwhile; run again")
+
+        certificates = certificate_reading.parse(new["content"].encode(), path)
+        backups = installed_certificates.make_copy(state_dir, _read_certificate(item))
+        backup_path = backups[0].path if backups else ""
+        note = installed_certificates.Note(new["asked"], item["issuer_id"] or "", backup_path)
+        state_files.extend(backups)
+        state_files.append(installed_certificates.make_note(state_dir, certificates[0].der, note))
+
+        new_files.append(_make_file(item, existing, certificates))
+        old_files.append(existing)
+        rows.append({"path": path, "replaced": backup_path})
+
+    installed_certificates.store(state_files)
+    safe_files.replace_all(new_files, old_files)
     return rows
 
 
@@ -199,16 +232,15 @@ def _make_file(
 ) -> safe_files.NewFile:
     path = item["certificate"]
     ders = [certificate.der for certificate in certificates]
-    if not key_bundles.is_wanted(item):
+    if key_bundles.is_wanted(item):
+        with path_in_errors(path):
+            facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
+            if existing is None or facts is None or facts.key_id != certificates[0].key_id:
+                raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
+            content = key_bundles.compose(existing.content, existing.content, ders, item["passphrase"])
+        protection = safe_files.choose_next_protection(existing, None, None, None)
+    else:
         is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
         content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
         protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
-        return safe_files.NewFile(path, content, **protection, inherits=True)
-    with path_in_errors(path):
-        facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
-        if existing is None or facts is None or facts.key_id != certificates[0].key_id:
-            raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
-        content = key_bundles.compose(existing.content, existing.content, ders, item["passphrase"])
-    return safe_files.NewFile(
-        path, content, **safe_files.choose_next_protection(existing, None, None, None), inherits=True
-    )
+    return safe_files.NewFile(path, content, **protection, inherits=True)

@@ -66,6 +66,14 @@ class _Note(TypedDict):
 
 
 @dataclass(frozen=True)
+class _CopyUpdate:
+    """A certificate copy to write, and the file that it replaces."""
+
+    new: safe_files.NewFile
+    old: CertificateFile | None
+
+
+@dataclass(frozen=True)
 class _Key:
     """One item of ``keys``. ``version`` is empty unless it is ready; ``copies`` are new and old files."""
 
@@ -73,7 +81,7 @@ class _Key:
     key_id: str = ""
     version: str = ""
     certificate: CertificateFile | None = None
-    copies: tuple[tuple[safe_files.NewFile, CertificateFile | None], ...] = ()
+    copies: tuple[_CopyUpdate, ...] = ()
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, protocol.Row]:
@@ -81,29 +89,49 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, pr
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     warnings: list[str] = []
-    keys = [_look(item, warnings) for item in task.params["keys"]]
-    copies = [copy for key in keys for copy in key.copies]
+    keys = []
+    copies: list[_CopyUpdate] = []
+    for item in task.params["keys"]:
+        key = _look(item, warnings)
+        keys.append(key)
+        copies.extend(key.copies)
+
     if copies and not task.check_mode:
-        kept = [file for dummy, old in copies for file in installed_certificates.make_copy(state_dir, old)]
-        installed_certificates.store(kept)
-        safe_files.replace_all([new for new, dummy in copies], [old.file if old else None for dummy, old in copies])
-    compared = [_compare(key, task, state_dir) for key in keys]
-    rows = [row for row, dummy in compared]
-    is_current = not (copies or warnings) and all(is_noted and not row["pending"] for row, is_noted in compared)
-    diff: list[Diff] = [
-        {
-            "before_header": new.path,
-            "after_header": new.path,
-            "before": old.text if old else "",
-            "after": new.content.decode(),
-        }
-        for new, old in copies
-    ]
+        backups = []
+        old_files = []
+        for copy in copies:
+            backups.extend(installed_certificates.make_copy(state_dir, copy.old))
+            old_files.append(copy.old.file if copy.old else None)
+        installed_certificates.store(backups)
+        safe_files.replace_all([copy.new for copy in copies], old_files)
+
+    rows = []
+    is_current = not (copies or warnings)
+    for key in keys:
+        row, note_was_current = _compare(key, task, state_dir)
+        rows.append(row)
+        if row["pending"] or not note_was_current:
+            is_current = False
+    diff = [_build_diff(copy) for copy in copies]
     return FlowResult(bool(copies), rows, diff, protocol.UpdateReply(current=is_current), warnings=warnings)
 
 
+def _build_diff(copy: _CopyUpdate) -> Diff:
+    return {
+        "before_header": copy.new.path,
+        "after_header": copy.new.path,
+        "before": copy.old.text if copy.old else "",
+        "after": copy.new.content.decode(),
+    }
+
+
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
-    taken = {os.path.realpath(path) for item in items for path in (item["key"], item["certificate"]) if path}
+    taken = set()
+    for item in items:
+        for source in (item["key"], item["certificate"]):
+            if source:
+                taken.add(os.path.realpath(source))
+
     for item in items:
         for option, path in _list_copy_paths(item).items():
             if not item["certificate"]:
@@ -128,56 +156,76 @@ def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
 
 
 def _look(item: protocol.KeyItem, warnings: list[str]) -> _Key:
-    found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
-    certificates = found.certificates if found else []
+    file = None
+    if item["certificate"]:
+        file = certificate_files.read(item["certificate"], item["passphrase"])
+    certificates = file.certificates if file else []
+
     if reference.is_token(item["key"]):
         key_id = certificates[0].key_id if certificates else ""
     else:
-        facts = read_facts(reference.parse_stored(item["key"])[0], item["passphrase"])
+        key_path = reference.parse_stored(item["key"])[0]
+        facts = read_facts(key_path, item["passphrase"])
         key_id = facts.key_id if facts else ""
     if not key_id or (item["certificate"] and not certificates):
         return _Key(item, key_id)
     if certificates and certificates[0].key_id != key_id:
         warnings.append(f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is notified")
         return _Key(item, key_id)
+
     ders = [certificate.der for certificate in certificates]
-    version = canonical.hash_bytes(b"".join([key_id.encode(), *ders]))
-    return _Key(item, key_id, version, found, _plan_copies(item, ders, warnings))
+    version = canonical.hash_bytes(key_id.encode() + b"".join(ders))
+    copies = _plan_copies(item, ders, warnings)
+    return _Key(item, key_id, version, file, copies)
 
 
-def _plan_copies(
-    item: protocol.KeyItem, ders: list[bytes], warnings: list[str]
-) -> tuple[tuple[safe_files.NewFile, CertificateFile | None], ...]:
+def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) -> tuple[_CopyUpdate, ...]:
     paths = _list_copy_paths(item)
-    old = {option: _read_copy(path) for option, path in paths.items()}
-    have = {option: [each.der for each in file.certificates] if file else [] for option, file in old.items()}
-    # A CA may deliver the chain once, and then only leaves.
-    chains = [ders[1:], have.get("chain", []), have.get("fullchain", [])[1:]]
-    chain = chains[0] or next((each for each in chains[1:] if each and _is_issuer(each[0], ders[0])), [])
-    wanted = {"leaf": ders[:1], "chain": chain, "fullchain": [*ders[:1], *chain]}
-    if "chain" in old and not chain:
+    old_files = {}
+    existing: dict[str, list[bytes]] = {option: [] for option in COPIES}
+    for option, path in paths.items():
+        file = _read_copy(path)
+        old_files[option] = file
+        if file:
+            existing[option] = [certificate.der for certificate in file.certificates]
+
+    chain = _choose_chain(ders, existing)
+    desired = {"leaf": ders[:1], "chain": chain, "fullchain": ders[:1] + chain}
+    if "chain" in paths and not chain:
         warnings.append(f"{item['chain']}: not written, because {item['certificate']} has no chain")
+
     copies = []
-    for option, file in old.items():
-        if wanted[option] and wanted[option] != have[option]:
+    for option, file in old_files.items():
+        if desired[option] and desired[option] != existing[option]:
             safe_files.check_target(paths[option])
-            content = b"".join(pem.write("CERTIFICATE", der) for der in wanted[option])
+            content = b"".join(pem.write("CERTIFICATE", der) for der in desired[option])
             protection = choose_next_protection(file.file if file else None, None, None, None, _MODE, _MODE)
-            copies.append((safe_files.NewFile(paths[option], content, **protection, inherits=True), file))
+            new = safe_files.NewFile(paths[option], content, **protection, inherits=True)
+            copies.append(_CopyUpdate(new, file))
     return tuple(copies)
 
 
+def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[bytes]:
+    """Return the certificate's own chain, or else that of an existing copy: a CA may deliver its chain only once."""
+    if len(ders) > 1:
+        return ders[1:]
+    for chain in (existing["chain"], existing["fullchain"][1:]):
+        if chain and _is_issuer(chain[0], ders[0]):
+            return chain
+    return []
+
+
 def _read_copy(path: str) -> CertificateFile | None:
-    found = certificate_files.read(path)
-    if found is None:
+    file = certificate_files.read(path)
+    if file is None:
         return None
-    content = found.file.content
-    has_more = any(piece.label not in pem.CERTIFICATE for piece in pem.split(content))
-    if os.path.islink(path) or has_more or (content.strip() and not found.certificates):
+    content = file.file.content
+    has_other_content = any(piece.label not in pem.CERTIFICATE for piece in pem.split(content))
+    if os.path.islink(path) or has_other_content or (content.strip() and not file.certificates):
         raise FileError(
             f"{path}: it is a link or holds more than certificates, and is not overwritten; give another path"
         )
-    return found
+    return file
 
 
 def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
@@ -186,25 +234,33 @@ def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
 
 def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tuple[protocol.Row, bool]:
     """The row of a key, and whether its note was current; notes what the services know."""
-    name = key.item["key"]
-    path = os.path.join(state_dir, "served", note_name(name))
-    known = _read_note(path)
+    location = key.item["key"]
+    path = os.path.join(state_dir, "served", note_name(location))
+    old_note = _read_note(path)
     installed = installed_certificates.read_note(state_dir, key.certificate)
-    is_named = name in task.params["changed_keys"]
-    differs = known["version"] != key.version if known else installed is not None
+
+    is_listed_as_changed = location in task.params["changed_keys"]
+    is_outdated = installed is not None  # 4
+    if old_note:
+        is_outdated = old_note["version"] != key.version or bool(key.copies)
     is_notified = key.version in task.params["notified"]
-    is_pending = bool(key.version) and (differs or is_named or bool(key.copies and known)) and not is_notified
-    note: _Note = {"format": _FORMAT, "key": name, "key_id": key.key_id, "version": key.version}
-    if is_pending or (known and not key.version):
-        is_new = not (is_named or (installed and installed.replaced))
+    is_pending = bool(key.version) and (is_outdated or is_listed_as_changed) and not is_notified
+
+    note: _Note = {"format": _FORMAT, "key": location, "key_id": key.key_id, "version": key.version}
+    if is_pending or (old_note and not key.version):
         # An empty version keeps the key pending, whatever made it so.
         note["version"] = ""
-        note["key_id"] = known["key_id"] if known else "" if is_new else key.key_id
-    if note != known and not task.check_mode:
+        had_predecessor = is_listed_as_changed or (installed and installed.replaced)
+        if old_note:
+            note["key_id"] = old_note["key_id"]
+        elif not had_predecessor:
+            note["key_id"] = ""
+    if note != old_note and not task.check_mode:
         safe_files.make_private_folder(os.path.dirname(path))
         safe_files.replace(safe_files.NewFile(path, canonical.dumps(note)))
+
     row: protocol.Row = {
-        "key": key.item["key"],
+        "key": location,
         "certificate": key.item["certificate"],
         "reload": key.item["reload"],
         "restart": key.item["restart"],
@@ -214,12 +270,14 @@ def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tup
         "changed": bool(key.copies),
         "pending": is_pending,
     }
-    return row, note == known
+    return row, note == old_note
 
 
 def _read_note(path: str) -> _Note | None:
     existing = safe_files.read_existing(path)
+    if existing is None:
+        return None
     try:
-        return cast(_Note, canonical.load_object(existing.content, _FORMAT, _FIELDS)) if existing else None
+        return cast(_Note, canonical.load_object(existing.content, _FORMAT, _FIELDS))
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it, reload the services, and run again") from error

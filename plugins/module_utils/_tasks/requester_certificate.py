@@ -36,49 +36,54 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Days that a certificate is valid, and before whose end it is renewed.
-_DAYS, _RENEWED = 365, 60
+_DAYS = 365
+#: A certificate is renewed this many days before it expires.
+_RENEWED = 60
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
     path = params["certificate"]
-    place = reference.parse_path(params["key"]).path
-    if task.check_mode and safe_files.read_existing(place, KEY_FILE_LIMIT) is None:
-        return _make_result(path, True)  # the same check run would have made the key
+    key_path = reference.parse_path(params["key"]).path
+    if task.check_mode and safe_files.read_existing(key_path, KEY_FILE_LIMIT) is None:
+        return _make_result(path, changed=True)  # a real run would have generated the key
+
     key = read_private_key(params["key"], params["passphrase"], "key")
     existing = safe_files.read_existing(path, KEY_FILE_LIMIT)
     now = times.now()
     if existing is not None:
         der = read_certificate(existing.content, "certificate", None)
         certificate = x509.load_der_x509_certificate(der)
-        is_own = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
-        end = read_moment(certificate, "not_valid_after")
+        matches_key = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
+        expiry = read_moment(certificate, "not_valid_after")
         if certificate.issuer != certificate.subject:
-            return _make_result(path, False, _judge_issued(path, is_own, end, now))
-        if is_own and end - now > datetime.timedelta(days=_RENEWED):
-            return _make_result(path, False)
+            warnings = _judge_issued(path, matches_key, expiry, now)
+            return _make_result(path, changed=False, warnings=warnings)
+        if matches_key and expiry - now > datetime.timedelta(days=_RENEWED):
+            return _make_result(path, changed=False)
+
     if not task.check_mode:
-        safe_files.replace_all([safe_files.NewFile(path, _issue(params["name"], key, now), 0o644)], [existing])
-    return _make_result(path, True)
+        content = _issue(params["name"], key, now)
+        safe_files.replace_all([safe_files.NewFile(path, content, 0o644)], [existing])
+    return _make_result(path, changed=True)
 
 
-def _judge_issued(path: str, is_own: bool, end: datetime.datetime, now: datetime.datetime) -> list[str]:
+def _judge_issued(path: str, matches_key: bool, expiry: datetime.datetime, now: datetime.datetime) -> list[str]:
     """What is wrong with an authority's certificate.
 
     Raises:
         OptionError: it is for another key.
     """
-    if not is_own:
+    if not matches_key:
         raise OptionError(
             f"certificate: the one at {path} is for another key than the option key names. Have a new one issued, or "
             "move it away to get a self-signed one"
         )
-    if end - now > datetime.timedelta(days=_RENEWED):
+    if expiry - now > datetime.timedelta(days=_RENEWED):
         return []
-    verb = "expires" if end > now else "expired"
-    return [f"the requester's certificate {path} {verb} on {times.write_time(end)}; have a new one issued by its CA"]
+    verb = "expires" if expiry > now else "expired"
+    return [f"the requester's certificate {path} {verb} on {times.write_time(expiry)}; have a new one issued by its CA"]
 
 
 def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
@@ -88,15 +93,23 @@ def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
     # An hour back: the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=_DAYS))
-    signs = dict.fromkeys(
-        *(("content_commitment", "key_encipherment", "data_encipherment", "key_agreement", "key_cert_sign"), False)
+    usage = x509.KeyUsage(
+        digital_signature=True,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=False,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
     )
-    usage = x509.KeyUsage(digital_signature=True, crl_sign=False, encipher_only=False, decipher_only=False, **signs)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     builder = builder.add_extension(usage, critical=True)
-    edwards = _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA
-    signed = builder.sign(key, None if edwards else hashes.SHA256())
-    pem: bytes = signed.public_bytes(serialization.Encoding.PEM)
+
+    is_eddsa = _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA
+    signature_hash = None if is_eddsa else hashes.SHA256()
+    pem: bytes = builder.sign(key, signature_hash).public_bytes(serialization.Encoding.PEM)
     return pem
 
 

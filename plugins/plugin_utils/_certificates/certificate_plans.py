@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -85,10 +86,11 @@ class Plan:
     @property
     def order(self) -> OrderItem:
         """What its issuer gets. The CSR can be missing only in check mode, which calls no issuer."""
-        return {"request": self.asked.pem if self.asked else "", "replaces": self.item["replaces"]}
+        csr_pem = self.asked.pem if self.asked else ""
+        return {"request": csr_pem, "replaces": self.item["replaces"]}
 
 
-def make(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -> Plan:
+def make(item: KeyItem, inspection: LookRow, check_mode: bool, presume_requests: bool) -> Plan:
     """The plan before any issuer is called.
 
     Raises:
@@ -96,21 +98,29 @@ def make(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -> Plan
     """
     if item["issuer"] is not None:
         issuers.check(item["issuer"], str(item["key"]))
-    # With an issuer, a file that was handed over is left from an earlier run, perhaps for another CSR.
-    seen = {**seen, "issued": ""} if check_mode or item["issuer"] else seen
-    asked = read_asked(item, seen, check_mode, presumes)
-    before, problem = judge_kept(asked, seen, item)
-    remarks = list_remarks(item, seen, asked, before) if asked and before and not problem else ()
-    plan = Plan(item, seen, asked, before, problem, warnings=tuple(remarks))
+    # With an issuer, a file from the user's tasks is left from an earlier run, and may be for another CSR.
+    if check_mode or item["issuer"]:
+        inspection = {**inspection, "issued": ""}
+
+    csr = read_asked(item, inspection, check_mode, presume_requests)
+    current, problem = judge_kept(csr, inspection, item)
+    warnings: tuple[str, ...] = ()
+    if csr and current and not problem:
+        warnings = tuple(list_remarks(item, inspection, csr, current))
+    plan = Plan(item, inspection, csr, current, problem, warnings=warnings)
     if not problem:
         return plan
-    if item["issued"] or seen["issued"]:
-        if asked is None:
+
+    if item["issued"] or inspection["issued"]:
+        if csr is None:
             raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
-    elif asked and seen["refused"]["order"] == asked.identify_order(item):
-        refusal = CertificateRefused(describe.make_printable(seen["refused"]["problem"]))
-        return replace(plan, refusal=refusal, note=seen["refused"])
-    elif not (check_mode or item["issuer"]):
+        return plan
+
+    refusal_note = inspection["refused"]
+    if csr and refusal_note["order"] == csr.identify_order(item):
+        refusal = CertificateRefused(describe.make_printable(refusal_note["problem"]))
+        return replace(plan, refusal=refusal, note=refusal_note)
+    if not (check_mode or item["issuer"]):
         raise OptionError(
             f"issued: {problem}, and no issuer has supplied a new certificate; pass it in this option, or have your "
             f"tasks write it to {item['certificate']}{HANDED_OVER}"
@@ -121,53 +131,70 @@ def make(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -> Plan
 def validate(plan: Plan, policy: object) -> Plan:
     """The plan with the new certificate, if there is one, or with its refusal."""
     item = plan.item
-    asked = plan.asked
-    after = None
-    reply = plan.reply or Reply(item["issued"] or plan.seen["issued"], item["issued_by"])
-    if not (plan.is_missing and asked and reply.issued):
+    csr = plan.asked
+    reply = plan.reply
+    if reply is None:
+        reply = Reply(item["issued"] or plan.seen["issued"], item["issued_by"])
+    if not (plan.is_missing and csr and reply.issued):
         return plan
+
+    certificate = None
     try:
-        after = issued.read(reply.issued, asked.content.key_id)
-        terms = issued.Terms(asked.content, asked.usage, policy, reply.issued_by, days=item["days"])
-        warnings = issued.validate(after, terms, item["certificate"])
+        certificate = issued.read(reply.issued, csr.content.key_id)
+        terms = issued.Terms(csr.content, csr.usage, policy, reply.issued_by, days=item["days"])
+        warnings = issued.validate(certificate, terms, item["certificate"])
     except Refusal as error:
-        return replace(plan, refusal=error, refused=after)
-    return replace(plan, after=after, warnings=(*plan.warnings, *warnings))
+        return replace(plan, refusal=error, refused=certificate)
+    return replace(plan, after=certificate, warnings=plan.warnings + tuple(warnings))
 
 
 def make_row(plan: Plan, check_mode: bool) -> Row:
     """An item of the results."""
-    shown = plan.after or plan.before
-    summary = _describe(shown) if shown else _NO_CERTIFICATE
-    return {
+    certificate = plan.after or plan.before
+    summary = _describe(certificate) if certificate else _NO_CERTIFICATE
+    row: Row = {
         "key": plan.item["key"],
         "path": plan.item["path"],
         "certificate": plan.item["certificate"],
         "changed": plan.is_missing if check_mode else plan.after is not None,
         "problem": plan.problem or None,
         "replaced": plan.replaced,
-        "key_id": plan.asked.content.key_id if plan.asked else None,
-        "usage": plan.asked.usage if plan.asked else plan.item["usage"],
-        "request": plan.asked.pem if plan.asked and plan.asked.content.challenge_password is None else None,
+        "key_id": None,
+        "usage": plan.item["usage"],
+        "request": None,
         **summary,
     }
+    if plan.asked:
+        row["key_id"] = plan.asked.content.key_id
+        row["usage"] = plan.asked.usage
+        if plan.asked.content.challenge_password is None:
+            row["request"] = plan.asked.pem
+    return row
 
 
-def _describe(issue: Issued) -> CertificateSummary:
+def _describe(certificate: Issued) -> CertificateSummary:
+    description = certificate.shown
     return {
-        "subject": issue.shown["subject"],
-        "issuer": issue.shown["issuer"],
-        "serial": issue.shown["serial"],
-        "not_before": issue.shown["not_before"],
-        "not_after": issue.shown["not_after"],
-        "key_usage": issue.shown["key_usage"],
-        "extended_key_usage": issue.shown["extended_key_usage"],
+        "subject": description["subject"],
+        "issuer": description["issuer"],
+        "serial": description["serial"],
+        "not_before": description["not_before"],
+        "not_after": description["not_after"],
+        "key_usage": description["key_usage"],
+        "extended_key_usage": description["extended_key_usage"],
     }
 
 
 def make_difference(plan: Plan) -> Diff:
     """An item of the diff."""
-    place = plan.item["certificate"]
-    before, after = (_describe(issue) if issue else "" for issue in (plan.before, plan.after))
-    asked = plan.asked.content.facts() if plan.asked else {"key_id": "of a key that is not generated yet"}
-    return {"before_header": place, "after_header": place, "before": before, "after": after or asked}
+    path = plan.item["certificate"]
+    before = _describe(plan.before) if plan.before else ""
+
+    after: Mapping[str, object]
+    if plan.after:
+        after = _describe(plan.after)
+    elif plan.asked:
+        after = plan.asked.content.facts()
+    else:
+        after = {"key_id": "of a key that is not generated yet"}
+    return {"before_header": path, "after_header": path, "before": before, "after": after}

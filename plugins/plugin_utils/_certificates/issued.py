@@ -67,7 +67,7 @@ class Issued:
     @property
     def pem(self) -> str:
         """As it stands in a file."""
-        return "".join(part.public_bytes(serialization.Encoding.PEM).decode() for part in self.loaded)
+        return "".join(certificate.public_bytes(serialization.Encoding.PEM).decode() for certificate in self.loaded)
 
     @property
     def names(self) -> tuple[str, tuple[str, ...]]:
@@ -88,10 +88,10 @@ class Issued:
         if not begin or not end or not times.parse(begin) - _CLOCKS <= times.now() < times.parse(end):
             raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
-    def ends_within(self, time: datetime.timedelta) -> bool:
+    def ends_within(self, period: datetime.timedelta) -> bool:
         """Whether it ends so soon; not before its last third, or a short one would be replaced again and again."""
         begin, end = self.validity
-        return end - times.now() < min(time, (end - begin) / 3)
+        return end - times.now() < min(period, (end - begin) / 3)
 
 
 @dataclass(frozen=True)
@@ -128,50 +128,70 @@ def read(pem: str, key_id: str | None = None) -> Issued:
     Raises:
         CertificateRefused: there is none, or one cannot be read.
     """
+    parse = ca_replies.parse if key_id else certificate_reading.parse
     try:
-        parsed = (ca_replies.parse if key_id else certificate_reading.parse)(pem.encode(), "the issuer's answer")
-        if any(part.kind != certificate_parts.CERTIFICATE for part in parsed):
+        parts = parse(pem.encode(), "the issuer's answer")
+        if any(part.kind != certificate_parts.CERTIFICATE for part in parts):
             raise FormatError("it contains a certificate request (CSR)")
-        path = ca_replies.build_path(parsed, key_id) if key_id else parsed
-        loaded = tuple(x509.load_der_x509_certificate(part.der) for part in path)
-        return Issued(path[0], describe.describe_certificate(path[0]), loaded, ca_replies.name_unused(parsed, path))
+
+        chain = ca_replies.build_path(parts, key_id) if key_id else parts
+        certificates = tuple(x509.load_der_x509_certificate(part.der) for part in chain)
+        description = describe.describe_certificate(chain[0])
+        return Issued(chain[0], description, certificates, ca_replies.name_unused(parts, chain))
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise CertificateRefused(f"it is not a readable certificate: {error}") from error
 
 
-def validate(issued: Issued, terms: Terms, place: str) -> list[str]:
+def validate(certificate: Issued, terms: Terms, path: str) -> list[str]:
     """Warnings about the certificate that is to be stored at ``place``.
 
     Raises:
         CertificateRefused, PolicyRefused: see the steps above.
     """
-    facts = issued.facts
-    asked = terms.asked
-    if facts.key_id != asked.key_id:  # 1
+    facts = certificate.facts
+    requested = terms.asked
+    if facts.key_id != requested.key_id:  # 1
         raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
-    issued.check_moment()  # 2
-    _require_purposes(facts, asked)  # 4
-    excess = _check_usages(facts, terms, terms.usage) if terms.usage else []  # 3, 4
-    if issued.shown["ca"] and not asked.certificate_authority:  # 5
+    certificate.check_moment()  # 2
+
+    _require_purposes(facts, requested)  # 4
+    excess_usages = []
+    if terms.usage:
+        excess_usages = _check_usages(facts, terms, terms.usage)  # 3, 4
+    if certificate.shown["ca"] and not requested.certificate_authority:  # 5
         raise CertificateRefused("it is a CA certificate, which was not requested")
-    _judge_signatures(issued, terms.issued_by)  # 6
-    changed = [*excess, *_list_changed(issued, asked), *_list_changed_limits(issued, terms, bool(excess))]
-    warnings = [f"{place}: the certificate differs from the CSR: {'; '.join(changed)}"] if changed else []
-    if issued.unused:
-        warnings.append(f"{place}: ignored certificates in the reply that are not part of its chain: {issued.unused}")
-    return warnings + (_check_policy(terms.policy, place, terms.usage, issued) if terms.usage else [])  # 7
+    _judge_signatures(certificate, terms.issued_by)  # 6
+
+    differences = list(excess_usages)
+    differences.extend(_list_changed(certificate, requested))
+    differences.extend(_list_changed_limits(certificate, terms, bool(excess_usages)))
+    warnings = []
+    if differences:
+        warnings.append(f"{path}: the certificate differs from the CSR: {'; '.join(differences)}")
+    if certificate.unused:
+        warnings.append(
+            f"{path}: ignored certificates in the reply that are not part of its chain: {certificate.unused}"
+        )
+
+    if terms.usage:
+        policy_warnings = _check_policy(terms.policy, path, terms.usage, certificate)  # 7
+        warnings.extend(policy_warnings)
+    return warnings
 
 
-def _require_purposes(facts: CertificateFacts, asked: Content) -> None:
-    given = facts.extended_key_usage or ()
-    if given and (lacking := [oid for oid in asked.purposes if oid not in given]):
+def _require_purposes(facts: CertificateFacts, requested: Content) -> None:
+    granted = facts.extended_key_usage
+    if not granted:
+        return
+    lacking = [oid for oid in requested.purposes if oid not in granted]
+    if lacking:
         raise CertificateRefused(
-            f"it is for {_name_purposes(given)}, and lacks the requested {_name_purposes(lacking)}"
+            f"it is for {_name_purposes(granted)}, and lacks the requested {_name_purposes(lacking)}"
         )
 
 
 def _name_purposes(oids: Iterable[str]) -> str:
-    return ", ".join(map(usages.name_extended_key_usage, oids))
+    return ", ".join(usages.name_extended_key_usage(oid) for oid in oids)
 
 
 def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str]:
@@ -179,13 +199,15 @@ def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str
         _judge_key_usage(facts, terms.bits, usage)
         _judge_purposes(facts, terms.asked, usage)
     except CertificateRefused as error:
-        if not terms.may_exceed or (terms.bits and facts.key_usage and set(terms.bits).isdisjoint(facts.key_usage)):
+        if not terms.may_exceed:
+            raise
+        if terms.bits and facts.key_usage and set(terms.bits).isdisjoint(facts.key_usage):
             raise
         return [str(error)]
     return []
 
 
-def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> list[str]:
+def _check_policy(policy: object, path: str, usage: str, certificate: Issued) -> list[str]:
     """Warnings of the policy; raises PolicyRefused."""
     if policy is None:
         return []
@@ -196,87 +218,108 @@ def _check_policy(policy: object, place: str, usage: str, issued: Issued) -> lis
         policy_loading,
     )
 
-    begin, end = issued.validity
+    begin, end = certificate.validity
     violations = policy_judge.judge_certificate(
         policy_loading.load_policy(policy),
         usage,
         not_before=begin,
         not_after=end,
-        key_usage=issued.facts.key_usage or (),
-        extended_key_usage=issued.facts.extended_key_usage or (),
+        key_usage=certificate.facts.key_usage or (),
+        extended_key_usage=certificate.facts.extended_key_usage or (),
     )
-    return policy_enforcement.refuse_violations((place, violation) for violation in violations)
+    return policy_enforcement.refuse_violations((path, violation) for violation in violations)
 
 
-def _judge_key_usage(facts: CertificateFacts, bits: tuple[str, ...], usage: str) -> None:
+def _judge_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
     is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
-    surplus = [] if is_tls else [bit for bit in facts.key_usage or () if bit not in bits]
-    if surplus or not (facts.key_usage or (facts.is_for_efs and usage in usages.NONSIGNING)):
-        what = f"allows {', '.join(surplus)}" if surplus else "has no key usage extension, and so allows everything"
-        most = ", ".join(bits)
-        raise CertificateRefused(
-            f"it {what}, but the key's usage is {usage}; request a certificate that allows at most {most}"
-        )
+    surplus = []
+    if facts.key_usage and not is_tls:
+        surplus = [bit for bit in facts.key_usage if bit not in allowed_bits]
+
+    if surplus:
+        problem = f"allows {', '.join(surplus)}"
+    elif facts.key_usage or (facts.is_for_efs and usage in usages.NONSIGNING):
+        return
+    else:
+        problem = "has no key usage extension, and so allows everything"
+    allowed = ", ".join(allowed_bits)
+    raise CertificateRefused(
+        f"it {problem}, but the key's usage is {usage}; request a certificate that allows at most {allowed}"
+    )
 
 
-def _judge_purposes(facts: CertificateFacts, asked: Content, usage: str) -> None:
+def _judge_purposes(facts: CertificateFacts, requested: Content, usage: str) -> None:
     if usage in usages.NONSIGNING:
         surplus = usages.list_beyond_encryption(facts.key_usage, facts.extended_key_usage)
     else:
         allowed = [usages.EXTENDED_KEY_USAGES[name] for name in usages.ALLOWED_EXTENDED_KEY_USAGES[usage]]
-        # Of purposes that have no name here, those that were asked for.
-        allowed += filter(usages.is_own, asked.purposes)
-        surplus = tuple(oid for oid in facts.extended_key_usage or () if oid not in allowed)
+        # An OID that this collection has no name for is allowed only if it was requested.
+        allowed.extend(oid for oid in requested.purposes if usages.is_own(oid))
+        granted = facts.extended_key_usage or ()
+        surplus = tuple(oid for oid in granted if oid not in allowed)
     if surplus:
         raise CertificateRefused(f"it is for {_name_purposes(surplus)}, which the usage {usage} does not allow")
-    if asked.purposes and not facts.extended_key_usage:
-        named = _name_purposes(asked.purposes)
+
+    if requested.purposes and not facts.extended_key_usage:
+        names = _name_purposes(requested.purposes)
         raise CertificateRefused(
-            f"it has no extended key usage, so it is valid for any purpose instead of only {named}"
+            f"it has no extended key usage, so it is valid for any purpose instead of only {names}"
         )
 
 
-def _judge_signatures(issued: Issued, issued_by: str | None) -> None:
-    known = [] if issued_by is None else [(issued.loaded[0], read(issued_by).loaded[0])]
-    for certificate, issuer in (*known, *zip(issued.loaded, issued.loaded[1:])):
-        if certificate.issuer != issuer.subject or not is_signed_by(certificate, issuer.public_key()):
-            names = [describe.make_printable(part.subject.rfc4514_string()) for part in (certificate, issuer)]
-            raise CertificateRefused(f"the certificate of {names[0]} is not signed by {names[1]}, its issuer")
+def _judge_signatures(certificate: Issued, issued_by: str | None) -> None:
+    chain = certificate.loaded
+    if issued_by is not None:
+        issuer = read(issued_by).loaded[0]
+        _require_signed_by(chain[0], issuer)
+    for subject, issuer in zip(chain, chain[1:]):
+        _require_signed_by(subject, issuer)
 
 
-def _list_changed(issued: Issued, asked: Content) -> list[str]:
-    changed = []
-    subject, alternatives = issued.names
-    wanted = asked.subject.rfc4514_string()
-    if subject != wanted:
-        changed.append(f"the subject is {describe.make_printable(subject)!r} instead of {wanted!r}")
-    for what, names in (
-        ("left out", set(asked.alternatives) - set(alternatives)),
-        ("added", set(alternatives) - set(asked.alternatives)),
-    ):
+def _require_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> None:
+    """Raise CertificateRefused unless the certificate names this issuer and has its signature."""
+    if certificate.issuer != issuer.subject or not is_signed_by(certificate, issuer.public_key()):
+        subject_name = describe.make_printable(certificate.subject.rfc4514_string())
+        issuer_name = describe.make_printable(issuer.subject.rfc4514_string())
+        raise CertificateRefused(f"the certificate of {subject_name} is not signed by {issuer_name}, its issuer")
+
+
+def _list_changed(certificate: Issued, requested: Content) -> list[str]:
+    changes = []
+    subject, alternative_names = certificate.names
+    requested_subject = requested.subject.rfc4514_string()
+    if subject != requested_subject:
+        changes.append(f"the subject is {describe.make_printable(subject)!r} instead of {requested_subject!r}")
+
+    omitted_names = set(requested.alternatives) - set(alternative_names)
+    added_names = set(alternative_names) - set(requested.alternatives)
+    for verb, names in (("left out", omitted_names), ("added", added_names)):
         if names:
-            changed.append(f"{what} {describe.make_printable(', '.join(sorted(names)))}")
-    values = certificate_parts.read(issued.facts.der, tolerant=True).extensions or {}
-    return changed + [
-        f"{'changed' if extension.oid in values else 'left out'} the extension {extension.oid}"
-        for extension in asked.further
-        if values.get(extension.oid, b"").hex() != extension.value
-    ]
+            changes.append(f"{verb} {describe.make_printable(', '.join(sorted(names)))}")
+
+    values = certificate_parts.read(certificate.facts.der, tolerant=True).extensions or {}
+    for extension in requested.further:
+        if values.get(extension.oid, b"").hex() != extension.value:
+            verb = "changed" if extension.oid in values else "left out"
+            changes.append(f"{verb} the extension {extension.oid}")
+    return changes
 
 
-def _list_changed_limits(issued: Issued, terms: Terms, excess_is_named: bool) -> Iterator[str]:
+def _list_changed_limits(certificate: Issued, terms: Terms, usages_are_reported: bool) -> Iterator[str]:
     """What the CSR leaves open is the CA's choice, and no change."""
-    facts = issued.facts
-    asked = terms.asked
-    usage_pairs = ((asked.key_usage, facts.key_usage), (asked.purposes, facts.extended_key_usage))
-    for wanted, given in () if excess_is_named else usage_pairs:
-        if wanted and given and set(wanted) != set(given):
-            yield f"it allows {_name_purposes(given)} instead of {_name_purposes(wanted)}"
-    if "keyCertSign" in asked.key_usage and asked.certificate_authority and not facts.is_authority:
+    facts = certificate.facts
+    csr = terms.asked
+    if not usages_are_reported:
+        for requested, granted in ((csr.key_usage, facts.key_usage), (csr.purposes, facts.extended_key_usage)):
+            if requested and granted and set(requested) != set(granted):
+                yield f"it allows {_name_purposes(granted)} instead of {_name_purposes(requested)}"
+    if "keyCertSign" in csr.key_usage and csr.certificate_authority and not facts.is_authority:
         yield "it is not a CA certificate"
-    critical = {extension.oid.dotted_string: extension.critical for extension in issued.loaded[0].extensions}
-    if asked.is_for_time_stamps and critical.get(x509.ExtendedKeyUsage.oid.dotted_string) is False:
+
+    critical = {extension.oid.dotted_string: extension.critical for extension in certificate.loaded[0].extensions}
+    if csr.is_for_time_stamps and critical.get(x509.ExtendedKeyUsage.oid.dotted_string) is False:
         yield "its extended key usage is not critical, which timeStamping requires"
-    begin, end = issued.validity
+
+    begin, end = certificate.validity
     if terms.days and (end - begin + _CLOCKS).days < terms.days:
-        yield f"it expires at {issued.shown['not_after']}, earlier than the requested {terms.days} days"
+        yield f"it expires at {certificate.shown['not_after']}, earlier than the requested {terms.days} days"

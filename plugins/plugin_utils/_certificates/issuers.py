@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ACME, REQUESTED_BY_SIGNER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
 _REVOCATION = ("records", "crl_days", "crl_url", "ca_issuers_url", "ocsp_url")
 #: By kind, the members that must be there, and those that may. What ``tasks`` has is a path.
@@ -55,14 +56,19 @@ def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None
     """
     if not (default is None or default is False or isinstance(default, Mapping)):
         raise OptionError(f"keyops_issuer: it must be a dictionary with one of {', '.join(_MEMBERS)}")
-    if item.get("state", "present") == "absent" or not (item.get("issuer", default) or None):
+    declared = item.get("issuer", default)
+    if item.get("state", "present") == "absent" or not declared:
         return None
     if "path" not in item.get("request", {}):
         if "issuer" in item:
             raise OptionError(f"issuer: {item.get('key')} has no request.path, so there is no CSR to sign")
         return None
-    issuer = check(item.get("issuer", default), str(item.get("key")))
-    if "tasks" not in issuer and {**item, **item["request"]}.get("challenge_password"):
+
+    issuer = check(declared, str(item.get("key")))
+    if "tasks" in issuer:
+        return issuer
+    csr_options = {**item, **item["request"]}
+    if csr_options.get("challenge_password"):
         raise OptionError(f"challenge_password: for {item.get('key')}: only an issuer with tasks can use one; omit it")
     return issuer
 
@@ -71,16 +77,17 @@ def check(issuer: object, key: str) -> dict[str, Any]:
     """The issuer of this key; raises OptionError unless it has the right members."""
     if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _MEMBERS:
         raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_MEMBERS)}")
-    kind, settings = next(iter(issuer.items()))
+    kind, settings = split_issuer(issuer)
     if kind == "tasks":
         if not isinstance(settings, str) or not settings.startswith("/"):
             raise OptionError(f"issuer.tasks: for {key}: it must be the absolute path of a task file on the controller")
         return dict(issuer)
-    needed, possible = _MEMBERS[kind]
-    if not isinstance(settings, Mapping) or not needed <= set(settings) <= needed | possible:
+
+    required, optional = _MEMBERS[kind]
+    if not isinstance(settings, Mapping) or not required <= set(settings) <= required | optional:
         raise OptionError(
-            f"issuer.{kind}: for {key}: it needs {', '.join(sorted(needed))}, and may have "
-            f"{', '.join(sorted(possible))}"
+            f"issuer.{kind}: for {key}: it needs {', '.join(sorted(required))}, and may have "
+            f"{', '.join(sorted(optional))}"
         )
     if kind == "acme":
         paths = [settings[name] for name in ("webroot", "dns_tasks") if name in settings]
@@ -89,14 +96,22 @@ def check(issuer: object, key: str) -> dict[str, Any]:
     return dict(issuer)
 
 
+def split_issuer(issuer: Mapping[str, Any]) -> tuple[str, Any]:
+    """Return the kind and the settings of an issuer, which are the name and value of its only member."""
+    ((kind, settings),) = issuer.items()
+    return kind, settings
+
+
 def certificate_of(item: Mapping[str, Any]) -> str:
     """Where the certificate of an item with a request is: ``mail.pem`` beside ``mail.csr`` unless the item says it.
 
     Raises:
         OptionError: the default is the path of the key.
     """
-    path = str(item.get("certificate") or str(item["request"]["path"]).removesuffix(".csr") + ".pem")
-    if path == item.get("key") and not item.get("certificate"):
+    if item.get("certificate"):
+        return str(item["certificate"])
+    path = str(item["request"]["path"]).removesuffix(".csr") + ".pem"
+    if path == item.get("key"):
         raise OptionError(f"certificate: {path} is the key itself; specify a different path for its certificate")
     return path
 
@@ -107,27 +122,29 @@ def identify(issuer: Mapping[str, Any]) -> str:
     A change rotates keys. So credentials, periods and directories on the controller, which differ between checkouts of
     one inventory, are left out.
     """
-    ((kind, settings),) = issuer.items()
+    kind, settings = split_issuer(issuer)
     if kind == "tasks":
         return f"tasks {os.path.basename(settings)}"
     if kind == "acme":
         return f"acme {settings['directory']}"
     if kind == "pki":
-        return f"pki {str(settings.get('mount') or 'pki').strip('/')}/{settings['role']}"
+        mount = str(settings.get("mount") or "pki").strip("/")
+        return f"pki {mount}/{settings['role']}"
     if "host" in settings:
         return f"authority {settings['host']}:{settings['certificate']}"
+
+    path = os.path.expanduser(str(settings["certificate"]))
     try:
-        path = os.path.expanduser(str(settings["certificate"]))
-        return (
-            f"authority {certificate_reading.parse(safe_files.read_file(path, follow_links=True), path)[0].key_id[:16]}"
-        )
+        content = safe_files.read_file(path, follow_links=True)
+        ca_certificate = certificate_reading.parse(content, path)[0]
+        return f"authority {ca_certificate.key_id[:16]}"
     except KeyopsError:  # signed_certificates reports it when there is something to sign
         return ""
 
 
 def needs_tasks(issuer: Mapping[str, Any]) -> bool:
     """Whether only tasks can reach it: the user's own, or one that is delegated to a CA's host or token."""
-    ((kind, settings),) = issuer.items()
+    kind, settings = split_issuer(issuer)
     if kind == "authority":
         return "host" in settings or is_token(str(settings["key"]))
     return kind == "tasks" or "dns_tasks" in settings
@@ -147,57 +164,83 @@ def name_batch(issuer: Mapping[str, Any], scope: str) -> str:
     """The same for all CSRs of this scope that one call of a CA can sign; empty for other kinds of issuers."""
     if "authority" not in issuer:
         return ""
-    public = {name: str(value) for name, value in issuer["authority"].items() if name not in _SECRETS}
-    public["key"] = public["key"].partition("?")[0]  # a PIN may follow
-    return canonical.hash_bytes(json.dumps([scope, public], sort_keys=True).encode())
+    public_settings = {name: str(value) for name, value in issuer["authority"].items() if name not in _SECRETS}
+    public_settings["key"] = public_settings["key"].partition("?")[0]  # a PIN may follow
+    return canonical.hash_bytes(json.dumps([scope, public_settings], sort_keys=True).encode())
 
 
 def _pick_days(settings: object) -> dict[str, object]:
-    return {"days": settings["days"]} if isinstance(settings, Mapping) and settings.get("days") else {}
+    if isinstance(settings, Mapping) and settings.get("days"):
+        return {"days": settings["days"]}
+    return {}
 
 
 def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
     """What key_rotation takes of an issuer. It goes to the host, so it has no credentials."""
-    server = {name: value for name, value in issuer.get("acme", {}).items() if name in ("directory", "ca_cert")}
-    return {"issuer_id": identify(issuer), **({"acme": server} if server else {})}
+    acme_settings = issuer.get("acme", {})
+    acme_server = {name: value for name, value in acme_settings.items() if name in ("directory", "ca_cert")}
+    options: dict[str, Any] = {"issuer_id": identify(issuer)}
+    if acme_server:
+        options["acme"] = acme_server
+    return options
 
 
-def sort_by_issuer(keys: Iterable[Mapping[str, Any]], default: object, passphrases: bool = False) -> list[IssuerGroup]:
+def sort_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:
     """One item per issuer: ``kind``, ``settings``, and ``certificates``, which key_certificate takes as ``keys``.
 
     Raises:
         OptionError: see ``issuer_of`` and ``certificate_of``.
     """
-    groups: list[tuple[dict[str, Any], list[dict[str, Any]]]] = []
-    for item in keys:
-        issuer = issuer_of(item, default)
-        if issuer is None:
-            continue
-        known = next((wanted for other, wanted in groups if other == issuer), None)
-        if known is None:
-            known = []
-            groups.append((issuer, known))
-        asked = {name: value for name, value in item["request"].items() if name in _ASKED}
-        usage = {"usage": item["usage"]} if item.get("usage") else {}
-        renewed = {"renew_days": _RENEW_DAYS} if is_token(str(item.get("key"))) else {}
-        more = {
-            name: item[name]
-            for name in ("renew", "replaces", *(["passphrase"] if passphrases else ()))
-            if item.get(name)
-        }
-        files = {"key": item.get("key"), "certificate": certificate_of(item)}
-        known.append({**files, **asked, **usage, **renewed, **more})
-    return [
-        {"kind": kind, "settings": settings, "certificates": [{**item, **more} for item in wanted]}
-        for issuer, wanted in groups
-        for kind, settings in issuer.items()
-        for more in [{"issuer_id": identify(issuer), **_pick_days(settings)}]
-    ]
+    groups: list[IssuerGroup] = []
+    for key in keys:
+        issuer = issuer_of(key, default)
+        if issuer is not None:
+            group = _find_or_add_group(groups, issuer)
+            group["certificates"].append(_build_certificate_item(key, passphrases))
+
+    for group in groups:
+        issuer_id = identify({group["kind"]: group["settings"]})
+        for item in group["certificates"]:
+            item["issuer_id"] = issuer_id
+            item.update(_pick_days(group["settings"]))
+    return groups
 
 
-def list_certificates(keys: Iterable[Mapping[str, Any]], default: object) -> list[dict[str, Any]]:
+def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> IssuerGroup:
+    """Return the group of keys that this issuer certifies, and append an empty one if there is none yet."""
+    kind, settings = split_issuer(issuer)
+    for group in groups:
+        if group["kind"] == kind and group["settings"] == settings:
+            return group
+    group = IssuerGroup(kind=kind, settings=settings, certificates=[])
+    groups.append(group)
+    return group
+
+
+def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str, Any]:
+    """Convert a declared key to an item for key_certificate, without the options that depend on its issuer."""
+    csr_options = {name: value for name, value in key["request"].items() if name in _ASKED}
+    item: dict[str, Any] = {"key": key.get("key"), "certificate": certificate_of(key), **csr_options}
+    if key.get("usage"):
+        item["usage"] = key["usage"]
+    if is_token(str(key.get("key"))):
+        item["renew_days"] = _RENEW_DAYS
+
+    # The role rotate adds these two members. Users cannot declare them, so they are not in DeclaredKey.
+    members: Mapping[str, object] = key
+    for name in ("renew", "replaces"):
+        if members.get(name):
+            item[name] = members[name]
+
+    if with_passphrase and key.get("passphrase"):
+        item["passphrase"] = key["passphrase"]
+    return item
+
+
+def list_certificates(keys: Iterable[DeclaredKey], default: object) -> list[dict[str, Any]]:
     """The option ``keys`` of key_certificate, with passphrases and issuers, in the order of ``sort_by_issuer``."""
-    groups = sort_by_issuer(keys, default, passphrases=True)
-    return [
-        {**item, "issuer": {group["kind"]: group["settings"]}} for group in groups for item in group["certificates"]
-    ]
+    items = []
+    for group in sort_by_issuer(keys, default, passphrases=True):
+        for item in group["certificates"]:
+            items.append({**item, "issuer": {group["kind"]: group["settings"]}})
+    return items

@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_c
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep, HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
 @dataclass(frozen=True)
@@ -65,19 +66,23 @@ class Reply:
     error_class: str = ""
 
 
-def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], around: Surroundings) -> list[Reply]:
+def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings) -> list[Reply]:
     """A reply to each order, which is ``{"request", "replaces"}``. An issuer's failure is in the replies."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key
-    ((kind, settings),) = issuer.items()
+    kind, settings = issuers.split_issuer(issuer)
     try:
-        result = _ISSUERS[kind](settings, orders, around)
+        result = _ISSUERS[kind](settings, orders, context)
     except HostFailed as error:
         result = error.result
     except KeyopsError as error:
         result = {"msg": str(error), "error_class": type(error).__name__}
-    around.warnings.extend(result.get("warnings") or ())
+    context.warnings.extend(result.get("warnings") or ())
+
     error_class = result.get("error_class") or IssuerRefused.__name__
-    rows: list[IssuedRow] = result.get("results") or [IssuedRow(issued=None, error=result["msg"])] * len(orders)
+    rows: list[IssuedRow] | None = result.get("results")
+    if not rows:
+        rows = [IssuedRow(issued=None, error=result["msg"])] * len(orders)
+
     replies = []
     for row in rows:
         # If no ACME order was placed, the rows are those of acme_order, which have no such member.
@@ -85,91 +90,103 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], ar
         if issued:
             replies.append(Reply(issued, row.get("issued_by")))
         else:
-            replies.append(Reply("", None, row["error"], error_class))
+            replies.append(Reply(error=row["error"], error_class=error_class))
     return replies
 
 
-def _validate(spec: ArgumentSpec, given: dict[str, Any], around: Surroundings) -> dict[str, Any]:
+def _validate(spec: ArgumentSpec, options: dict[str, Any], context: Surroundings) -> dict[str, Any]:
     try:
-        params, warnings = validation.read(spec, given)
+        params, warnings = validation.read(spec, options)
     except OptionError as error:
         raise OptionError(f"issuer: {error}") from error
-    around.warnings.extend(warnings)
+    context.warnings.extend(warnings)
     return params
 
 
 def _sign_with_file(
-    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], around: Surroundings
+    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
 ) -> TaskResult:
     # Not at the top, like the other issuers: a run with nothing to sign loads none.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
-    given = {**settings, "requests": [order["request"] for order in orders], "on_refusal": "skip"}
-    params = cast(SigningOptions, _validate(_options.SIGNING_CA, given, around))
+    csrs = [order["request"] for order in orders]
+    options = {**settings, "requests": csrs, "on_refusal": "skip"}
+    params = cast(SigningOptions, _validate(_options.SIGNING_CA, options, context))
     if params["certificate"]:
-        params["certificate"] = os.path.join(around.playbook_dir, params["certificate"])
+        params["certificate"] = os.path.join(context.playbook_dir, params["certificate"])
     if params["records"]:
-        params["records"] = os.path.join(around.playbook_dir, params["records"])
-    done = run_flow(signed_certificates.run, HostTask(params))
-    if isinstance(done, FlowResult):
-        return {"results": done.results, "warnings": done.warnings}
-    return {**done, "msg": f"the CA with the key {_masking.show(params['key'])} cannot sign: {done['msg']}"}
+        params["records"] = os.path.join(context.playbook_dir, params["records"])
+
+    outcome = run_flow(signed_certificates.run, HostTask(params))
+    if isinstance(outcome, FlowResult):
+        return {"results": outcome.results, "warnings": outcome.warnings}
+    return {**outcome, "msg": f"the CA with the key {_masking.show(params['key'])} cannot sign: {outcome['msg']}"}
 
 
 def _sign_with_engine(
-    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], around: Surroundings
+    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
 ) -> TaskResult:
+    # Not at the top: these need the optional library hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
         read_server_options,
     )
 
-    validated = _validate(_options.PKI_ENGINE, {**settings, "requests": [order["request"] for order in orders]}, around)
+    csrs = [order["request"] for order in orders]
+    validated = _validate(_options.PKI_ENGINE, {**settings, "requests": csrs}, context)
     params = cast(EngineOptions, validated)
-    own = validated["vault"]
-    if own is None and hasattr(around.vault, "server"):
-        return pki_engine.sign(around.vault.server, params)
-    if own is None or own["backend"] != "openbao":
+    issuer_vault = validated["vault"]
+    if issuer_vault is None and hasattr(context.vault, "server"):
+        return pki_engine.sign(context.vault.server, params)
+    if issuer_vault is None or issuer_vault["backend"] != "openbao":
         raise OptionError(
             "issuer.pki.vault: the PKI engine runs on a vault server; set vault: {backend: openbao, url: ...} in the "
             "issuer"
         )
-    _mistaken_secrets.refuse_in_header("issuer.pki.vault.token", own["token"])
-    with contextlib.closing(Server(read_server_options(own, os.environ))) as server:
+
+    _mistaken_secrets.refuse_in_header("issuer.pki.vault.token", issuer_vault["token"])
+    server_options = read_server_options(issuer_vault, os.environ)
+    with contextlib.closing(Server(server_options)) as server:
         result = pki_engine.sign(server, params)
-        around.warnings.extend(server.warnings())
+        context.warnings.extend(server.warnings())
     return result
 
 
 def _order_by_acme(
-    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], around: Surroundings
+    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
 ) -> TaskResult:
+    # Not at the top: it costs about 90 ms, and needs the optional library acme.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps
 
-    acme: AcmeSettings = _validate(_options.ACME, {"acme": dict(settings)}, around)["acme"]
-    placed = acme_steps.place_orders(acme, orders)
-    if not placed["changed"]:
-        return placed
-    rows: list[acme_order.Row] = placed["results"]
-    challenges = {each["name"]: each["value"] for order in rows for each in order["challenges"]}
+    acme: AcmeSettings = _validate(_options.ACME, {"acme": dict(settings)}, context)["acme"]
+    order_result = acme_steps.place_orders(acme, orders)
+    if not order_result["changed"]:
+        return order_result
+
+    rows: list[acme_order.Row] = order_result["results"]
+    challenges = {}
+    for row in rows:
+        for challenge in row["challenges"]:
+            challenges[challenge["name"]] = challenge["value"]
+
     # An issuer with dns_tasks instead of a webroot is not called here (issuers.needs_tasks).
     relay = ChallengeRequest(webroot=acme["webroot"] or "", challenges=challenges)
     try:
         if challenges:
-            around.call(PUBLISH, relay)
+            context.call(PUBLISH, relay)
         return acme_steps.complete_orders(acme, rows)
     finally:
         if challenges:
-            _withdraw(relay, around)
+            _withdraw(relay, context)
 
 
-def _withdraw(relay: ChallengeRequest, around: Surroundings) -> None:
+def _withdraw(relay: ChallengeRequest, context: Surroundings) -> None:
     """A file that stays is harmless, and must not cost the certificates that were issued."""
     try:
-        around.call(WITHDRAW, relay)
+        context.call(WITHDRAW, relay)
     except HostFailed as error:
-        around.warnings.append(f"ACME challenges are still published; remove them: {error}")
+        context.warnings.append(f"ACME challenges are still published; remove them: {error}")
 
 
 _ISSUERS = {"authority": _sign_with_file, "pki": _sign_with_engine, "acme": _order_by_acme}

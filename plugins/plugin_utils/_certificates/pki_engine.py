@@ -55,72 +55,87 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
         )
     if days is not None and not 1 <= days <= 36500:
         raise OptionError("days: it must be 1 to 36500")
-    asked = list(enumerate(params["requests"]))
+
+    csrs = params["requests"]
     if check_mode:
-        return {"changed": bool(asked), "results": [IssuedRow(issued=None, issued_by=None) for dummy in asked]}
-    # The names are those of the CSR: the engine would add the common name to the others.
-    options = {"format": "pem", "exclude_cn_from_sans": True, **({} if days is None else {"ttl": f"{days * 24}h"})}
+        return {"changed": bool(csrs), "results": [IssuedRow(issued=None, issued_by=None) for _csr in csrs]}
+
+    # The alternative names must be those of the CSR; by default, the engine adds the common name to them.
+    options: dict[str, object] = {"format": "pem", "exclude_cn_from_sans": True}
+    if days is not None:
+        options["ttl"] = f"{days * 24}h"
     path = f"{mount}/sign/{role}"
     outages: list[KeyopsError] = []
 
-    def submit(numbered: tuple[int, str]) -> Mapping[str, Any] | KeyopsError:
+    def submit(index: int) -> Mapping[str, Any] | KeyopsError:
         if outages:  # each remaining CSR would wait for the whole timeout
             return outages[0]
         try:
-            return _read_answer(server.submit("post", path, {"csr": numbered[1], **options}), path, numbered[0])
+            response = server.submit("post", path, {"csr": csrs[index], **options})
+            return _read_answer(response, path, index)
         except KeyopsError as error:
             if isinstance(error, VaultUnavailable):
                 outages.append(error)
             return error
 
-    return _make_result(server.each(submit, asked))
+    outcomes = server.each(submit, range(len(csrs)))
+    return _make_result(outcomes)
 
 
 def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
-    errors = [outcome for outcome in outcomes if isinstance(outcome, KeyopsError)]
-    signed = [outcome for outcome in outcomes if isinstance(outcome, Mapping)]
-    if errors and not signed:
-        raise errors[0]
-    warnings = [" ".join(str(text).split())[:300] for body in signed for text in body.get("warnings") or []]
-    rows = [
-        _make_row(outcome["data"])
-        if isinstance(outcome, Mapping)
-        else IssuedRow(issued=None, issued_by=None, error=str(outcome))
-        for outcome in outcomes
-    ]
-    result = {"changed": bool(signed), "results": rows, "warnings": list(dict.fromkeys(warnings))}
+    errors = []
+    rows = []
+    warnings = []
+    for outcome in outcomes:
+        if isinstance(outcome, KeyopsError):
+            errors.append(outcome)
+            rows.append(IssuedRow(issued=None, issued_by=None, error=str(outcome)))
+            continue
+        rows.append(_make_row(outcome["data"]))
+        for text in outcome.get("warnings") or []:
+            warning = " ".join(str(text).split())[:300]
+            if warning not in warnings:
+                warnings.append(warning)
+
+    any_signed = len(errors) < len(outcomes)
+    result = {"changed": any_signed, "results": rows, "warnings": warnings}
     if not errors:
         return result
+    if not any_signed:
+        raise errors[0]
     message = f"{len(errors)} of {len(outcomes)} CSRs were not signed: {errors[0]}"
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
 
 
-def _read_answer(answer: Answer, path: str, number: int) -> Mapping[str, Any]:
-    if answer.status == 403:
+def _read_answer(response: Answer, path: str, index: int) -> Mapping[str, Any]:
+    if response.status == 403:
         raise VaultForbidden(
             f"vault: this credential may not have certificates signed at {path}; use another credential for the "
             "issuer, or grant access with keyops_vault_pki_roles of the role vault"
         )
-    if answer.status == 400:
-        raise IssuerRefused(f"requests[{number}]: {path} refuses to sign it: {answer.errors}")
-    data = answer.body.get("data")
-    if answer.status != 200 or not isinstance(data, Mapping) or not isinstance(data.get("certificate"), str):
+    if response.status == 400:
+        raise IssuerRefused(f"requests[{index}]: {path} refuses to sign it: {response.errors}")
+    data = response.body.get("data")
+    if response.status != 200 or not isinstance(data, Mapping) or not isinstance(data.get("certificate"), str):
         raise VaultError(
-            f"{path} has not signed requests[{number}] ({answer.status} {answer.errors}); check mount and role, and "
-            "that the engine has an issuer"
+            f"{path} has not signed requests[{index}] ({response.status} {response.errors}); check mount and role, "
+            "and that the engine has an issuer"
         )
-    return answer.body
+    return response.body
 
 
 def _make_row(data: Mapping[str, Any]) -> IssuedRow:
     """The certificate with the chain above it; whoever verifies has the root already."""
-    above = [str(pem) for pem in data.get("ca_chain") or [] if not _is_root(str(pem))]
-    return {"issued": "\n".join([data["certificate"], *above]), "issued_by": data.get("issuing_ca") or None}
+    chain = [data["certificate"]]
+    for pem in data.get("ca_chain") or []:
+        if not _is_root(str(pem)):
+            chain.append(str(pem))
+    return {"issued": "\n".join(chain), "issued_by": data.get("issuing_ca") or None}
 
 
 def _is_root(pem: str) -> bool:
     try:
-        loaded = x509.load_pem_x509_certificate(pem.encode())
-        return loaded.subject == loaded.issuer
+        certificate = x509.load_pem_x509_certificate(pem.encode())
+        return certificate.subject == certificate.issuer
     except ValueError as error:
         raise VaultError("the CA chain of the server's PKI engine contains an unreadable certificate") from error

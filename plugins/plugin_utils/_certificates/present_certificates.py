@@ -51,30 +51,62 @@ class Asked:
     @property
     def digest(self) -> str:
         """Of what it requests."""
-        # Certificates from earlier CSRs for timeStamping, where it was not critical, are unusable and get replaced.
-        facts = {**self.content.facts(), **({"critical": True} if self.content.is_for_time_stamps else {})}
+        facts: dict[str, object] = dict(self.content.facts())
+        if self.content.is_for_time_stamps:
+            # A certificate from an earlier CSR, in which timeStamping was not critical, is unusable and gets replaced.
+            facts["critical"] = True
         return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
 
     def identify_order(self, item: KeyItem) -> str:
         """The digest of what is requested from which issuer."""
-        return canonical.hash_bytes(f"{self.digest} {item['issuer_id'] or ''}".encode())
+        issuer_id = item["issuer_id"] or ""
+        return canonical.hash_bytes(f"{self.digest} {issuer_id}".encode())
 
 
-def read_asked(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -> Asked | None:
+def read_asked(item: KeyItem, inspection: LookRow, check_mode: bool, presume_requests: bool) -> Asked | None:
     """The host's CSR; None in check mode if there is none yet.
 
     Raises:
         OptionError: it differs from the item, and the task does not presume that it would have been rewritten.
     """
-    if not seen["request"]:
+    csr_pem = inspection["request"]
+    if not csr_pem:
         if check_mode:
             return None
         raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
+
+    content, algorithm = _parse_csr(csr_pem, item["path"])
+    usage = item["usage"] or usage_of(frozenset(content.key_usage))
+    if usage == CONFLICT:
+        raise OptionError("usage: is required, because the CSR does not state a usage")
+    if not (item["subject"] or item["subject_alt_name"]):
+        return Asked(csr_pem, content, usage)
+
+    expected = request_profiles.read_wanted(_add_no_password(item), usage, content.key_id, algorithm)
+    comparable = expected
+    if not content.alternatives:
+        comparable = request_profiles.omit_derived_emails(expected, item)
+    expected_facts: Mapping[str, object] = comparable.facts()
+    for name, actual in content.facts().items():
+        if actual == expected_facts[name]:
+            continue
+        if check_mode and presume_requests:
+            return Asked(csr_pem, expected, usage)
+        raise OptionError(
+            f"{name}: the CSR at {item['path']} has {actual!r}, but the task "
+            f"specifies {expected_facts[name]!r}; create the CSR again with csr"
+        )
+    return Asked(csr_pem, content, usage)
+
+
+def _parse_csr(pem: str, path: str) -> tuple[request_profiles.Content, str]:
+    """Return a CSR's content and the algorithm of its key, or raise OptionError if the CSR is unreadable."""
     try:
-        request = x509.load_pem_x509_csr(seen["request"].encode())
-        content = request_profiles.content_of(request)
-        der = request.public_bytes(serialization.Encoding.DER)
-        algorithm = identity.algorithm_of(certificate_parts.read(der, tolerant=False).public_key)
+        csr = x509.load_pem_x509_csr(pem.encode())
+        content = request_profiles.content_of(csr)
+        der = csr.public_bytes(serialization.Encoding.DER)
+        public_key = certificate_parts.read(der, tolerant=False).public_key
+        return content, identity.algorithm_of(public_key)
     except (
         FormatError,
         ValueError,
@@ -82,24 +114,7 @@ def read_asked(item: KeyItem, seen: LookRow, check_mode: bool, presumes: bool) -
         x509.UnsupportedGeneralNameType,
         x509.DuplicateExtension,
     ) as error:
-        raise OptionError(f"path: the CSR at {item['path']} cannot be read; create it again with csr") from error
-    usage = item["usage"] or usage_of(frozenset(content.key_usage))
-    if usage == CONFLICT:
-        raise OptionError("usage: is required, because the CSR does not state a usage")
-    if item["subject"] or item["subject_alt_name"]:
-        expected = request_profiles.read_wanted(_add_no_password(item), usage, content.key_id, algorithm)
-        comparable = expected if content.alternatives else request_profiles.omit_derived_emails(expected, item)
-        wanted: Mapping[str, object] = comparable.facts()
-        actual: Mapping[str, object] = content.facts()
-        differing = [name for name, value in actual.items() if value != wanted[name]]
-        if differing and check_mode and presumes:
-            return Asked(seen["request"], expected, usage)
-        if differing:
-            raise OptionError(
-                f"{differing[0]}: the CSR at {item['path']} has {actual[differing[0]]!r}, but the task "
-                f"specifies {wanted[differing[0]]!r}; create the CSR again with csr"
-            )
-    return Asked(seen["request"], content, usage)
+        raise OptionError(f"path: the CSR at {path} cannot be read; create it again with csr") from error
 
 
 def _add_no_password(options: SignerRequestOptions) -> ContentOptions:
@@ -107,36 +122,45 @@ def _add_no_password(options: SignerRequestOptions) -> ContentOptions:
     return {**options, "challenge_password": None}
 
 
-def judge_kept(asked: Asked | None, seen: LookRow, item: KeyItem) -> tuple[Issued | None, str]:
+def judge_kept(csr: Asked | None, inspection: LookRow, item: KeyItem) -> tuple[Issued | None, str]:
     """The host's present certificate, and why it cannot stay."""
-    if not seen["certificate"]:
+    if not inspection["certificate"]:
         return None, "there is no certificate yet"
+
+    key_id = csr.content.key_id if csr else inspection["key_id"]
     try:
-        before = issued.read(seen["certificate"])
-        _require_first(before, asked.content.key_id if asked else seen["key_id"])
-        before.check_moment()
+        current = issued.read(inspection["certificate"])
+        _require_first(current, key_id)
+        current.check_moment()
     except CertificateRefused as error:
         return None, f"the current certificate cannot be kept: {error}"
-    if before.facts.key_id != (asked.content.key_id if asked else seen["key_id"]):
-        return before, "the current certificate belongs to another key"
-    if asked is None:  # check mode, before the key's first CSR
-        return before, ""
-    # An issuer may have changed what was requested, so the two CSRs are compared, and not CSR and certificate.
-    if seen["asked"] and seen["asked"] != asked.digest:
-        return before, "the CSR has changed since the current certificate was issued"
-    # Releases up to 0a87812 left no note. They certified keys that they had generated, and went by the files' times.
-    if not (seen["asked"] or seen["foreign_key"]) and seen["newer"] and _list_differences(before, asked):
-        return before, "the requested names or purposes have changed since the current certificate was issued"
+    if current.facts.key_id != key_id:
+        return current, "the current certificate belongs to another key"
+    if csr is None:  # check mode, before the key's first CSR
+        return current, ""
+
+    # An issuer may have changed what was requested, so the CSR is compared with the earlier CSR, not the certificate.
+    if inspection["asked"] and inspection["asked"] != csr.digest:
+        return current, "the CSR has changed since the current certificate was issued"
+    # Releases up to 0a87812 left no installation note. They certified only keys that they had generated, and compared
+    # the modification times of the files.
+    is_from_old_release = not (inspection["asked"] or inspection["foreign_key"])
+    if is_from_old_release and inspection["newer"] and _list_differences(current, csr):
+        return current, "the requested names or purposes have changed since the current certificate was issued"
+
     if item["renew"]:
-        return before, "renewal was requested"
-    if before.ends_within(datetime.timedelta(days=item["renew_days"])):
-        return before, f"the current certificate expires at {before.shown['not_after']}"
-    return before, ""
+        return current, "renewal was requested"
+    if current.ends_within(datetime.timedelta(days=item["renew_days"])):
+        return current, f"the current certificate expires at {current.shown['not_after']}"
+    return current, ""
 
 
-def _require_first(present: Issued, key_id: str) -> None:
+def _require_first(current: Issued, key_id: str) -> None:
     """A chain in the wrong order would look like another key's certificate, and be replaced."""
-    key_ids = [key_id_of_certificate(each.public_bytes(serialization.Encoding.DER)) for each in present.loaded]
+    key_ids = []
+    for certificate in current.loaded:
+        der = certificate.public_bytes(serialization.Encoding.DER)
+        key_ids.append(key_id_of_certificate(der))
     if key_id in key_ids[1:] and key_ids[0] != key_id:
         raise OptionError(
             f"the key's certificate is number {key_ids.index(key_id) + 1} in this file, which is not changed; move it "
@@ -144,28 +168,40 @@ def _require_first(present: Issued, key_id: str) -> None:
         )
 
 
-def _list_differences(present: Issued, asked: Asked) -> list[str]:
-    (subject, names), content = present.names, asked.content
-    purposes = set(content.purposes) - set(present.facts.extended_key_usage or content.purposes)
-    lacks = [*sorted(set(content.alternatives) - set(names)), *map(usages.name_extended_key_usage, sorted(purposes))]
-    surplus = sorted(set(names) - set(content.alternatives))
-    return [
-        *([f"has the subject {subject}"] if subject != content.subject.rfc4514_string() else []),
-        *([f"lacks {', '.join(lacks)}"] if lacks else []),
-        *([f"also has {', '.join(surplus)}, which its successor would lack"] if surplus else []),
-    ]
+def _list_differences(current: Issued, csr: Asked) -> list[str]:
+    subject, alternative_names = current.names
+    requested = csr.content
+
+    lacking = sorted(set(requested.alternatives) - set(alternative_names))
+    if current.facts.extended_key_usage:  # without the extension, it allows every purpose
+        for oid in sorted(set(requested.purposes) - set(current.facts.extended_key_usage)):
+            lacking.append(usages.name_extended_key_usage(oid))
+    surplus = sorted(set(alternative_names) - set(requested.alternatives))
+
+    differences = []
+    if subject != requested.subject.rfc4514_string():
+        differences.append(f"has the subject {subject}")
+    if lacking:
+        differences.append(f"lacks {', '.join(lacking)}")
+    if surplus:
+        differences.append(f"also has {', '.join(surplus)}, which its successor would lack")
+    return differences
 
 
-def list_remarks(item: KeyItem, seen: LookRow, asked: Asked, kept: Issued) -> Iterator[str]:
+def list_remarks(item: KeyItem, inspection: LookRow, csr: Asked, current: Issued) -> Iterator[str]:
     """How a certificate that stays differs from the inventory."""
-    if seen["foreign_key"] and (differences := _list_differences(kept, asked)):
+    if inspection["foreign_key"]:
+        differences = _list_differences(current, csr)
+        if differences:
+            yield (
+                f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
+                f"{describe.make_printable('; '.join(differences))}. Correct request, or replace it now: run the "
+                f"playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
+            )
+
+    current_issuer = inspection["issuer_id"]
+    if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
         yield (
-            f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
-            f"{describe.make_printable('; '.join(differences))}. Correct request, or replace it now: run the playbook "
-            f"rotate with -e keyops_rotate_key_ids={asked.content.key_id}"
-        )
-    if seen["issuer_id"] and item["issuer_id"] and seen["issuer_id"] != item["issuer_id"]:
-        yield (
-            f"{item['certificate']}: it is from the issuer {describe.make_printable(seen['issuer_id'])}, but the "
+            f"{item['certificate']}: it is from the issuer {describe.make_printable(current_issuer)}, but the "
             f"inventory specifies {item['issuer_id']}. Run the playbook rotate to replace it"
         )

@@ -56,18 +56,23 @@ def read_leaf(text: str) -> bytes:
         raise FormatError(f"certificates: each item must be a certificate in PEM: {error}") from error
 
 
-def revoke_each(certificates: Iterable[str], revoke: Callable[[Any], Outcome]) -> TaskResult:
+def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate], Outcome]) -> TaskResult:
     """A module's result. One failure does not stop the other revocations, unless the server is unavailable."""
+    ders = [read_leaf(text) for text in certificates]
     rows = []
     outage = None
-    for der in [read_leaf(text) for text in certificates]:
+    for der in ders:
+        if outage is not None:  # each remaining certificate would wait for the whole timeout
+            rows.append(_make_row(der, outage))
+            continue
         try:
-            outcome = outage or _revoke_one(der, revoke)
+            outcome = _revoke_one(der, revoke)
         except KeyopsError as error:
             outcome = Outcome("failed", problem=str(error))
             if isinstance(error, (IssuerUnavailable, VaultUnavailable)):
-                outage = outcome  # each remaining certificate would wait for the whole timeout
+                outage = outcome
         rows.append(_make_row(der, outcome))
+
     result = {"changed": any(row["changed"] for row in rows), "results": rows}
     problems = [row["problem"] for row in rows if row["state"] == "failed"]
     if not problems:
@@ -76,7 +81,7 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[Any], Outcome]) -
     return {**result, "failed": True, "msg": message, "error_class": NotRevoked.__name__}
 
 
-def _revoke_one(der: bytes, revoke: Callable[[Any], Outcome]) -> Outcome:
+def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Outcome:
     try:
         certificate = x509.load_der_x509_certificate(der)
     except (ValueError, x509.InvalidVersion):
@@ -90,11 +95,18 @@ def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
     for attempt in attempts:
         result = attempt["result"]
         reported = {row["digest"]: row for row in result.get("results") or []}
-        missing = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
+        if result.get("unsupported"):
+            unreported = Outcome("unknown")
+        else:
+            unreported = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
+
         for text in attempt["certificates"]:
-            row = _make_row(read_leaf(text), Outcome("unknown") if result.get("unsupported") else missing)
-            row = cast(RevocationRow, dict(reported.get(row["digest"], row)))
-            merged[row["digest"]] = max(merged.get(row["digest"], row), row, key=_rank)
+            row = _make_row(read_leaf(text), unreported)
+            digest = row["digest"]
+            if digest in reported:
+                row = cast(RevocationRow, dict(reported[digest]))
+            earlier = merged.get(digest, row)
+            merged[digest] = max(earlier, row, key=_rank)  # on a tie, the earlier row wins
     return list(merged.values())
 
 

@@ -34,7 +34,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-_SEEN = dict.fromkeys(("certificate", "request", "digest", "problem", "archived_usage", "unused"), str)
+_SEEN = {"certificate": str, "request": str, "digest": str, "problem": str, "archived_usage": str, "unused": str}
 
 
 @dataclass(frozen=True)
@@ -55,29 +55,42 @@ class Verdict:
 
 def validate(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> Verdict:
     """The verdict on the certificate of one successor; raises FormatError if the host has not sent it."""
-    with checked_form("its certificates"):
-        sent: object = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
-        if not isinstance(sent, dict) or item["key"] not in sent:
-            raise FormatError("a successor's certificate is missing")
-        seen: SuccessorCertificate = sent[item["key"]]
-        canonical.check_fields(seen, _SEEN, "a certificate")
-    if seen["problem"]:
-        return Verdict(seen["digest"], seen["problem"])
+    file = _get_reported_file(reply, item)
+    if file["problem"]:
+        return Verdict(file["digest"], file["problem"])
+
     path = next_of(aside(item, "certificate"))
-    usage = seen["archived_usage"] or item["usage"] or row["usage"]
     try:
-        certificate = replace(issued.read(seen["certificate"]), unused=describe.make_printable(seen["unused"]))
+        certificate = issued.read(file["certificate"])
     except Refusal as error:
-        return Verdict(seen["digest"], f"{path}: {error}")
+        return Verdict(file["digest"], f"{path}: {error}")
+    certificate = replace(certificate, unused=describe.make_printable(file["unused"]))
+
+    usage = file["archived_usage"] or item["usage"] or row["usage"]
+    if usage not in USAGE_BITS:
+        usage = None
     key_id = row["next_key_id"] or ""  # rotation_rows.py has checked that a successor has one
     try:
-        terms = _make_terms(certificate, seen, key_id, usage if usage in USAGE_BITS else None)
+        terms = _make_terms(certificate, file, key_id, usage)
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
+        problem = f"{path}: {error}"
         needs_revocation = _needs_revocation(certificate, key_id)
-        remedy = _explain_kept(certificate) if needs_revocation else ""
-        return Verdict(seen["digest"], f"{path}: {error}{remedy}", needs_revocation=needs_revocation)
-    return Verdict(seen["digest"], None, tuple(warnings), certificate.facts.der)
+        if needs_revocation:
+            problem += _explain_kept(certificate)
+        return Verdict(file["digest"], problem, needs_revocation=needs_revocation)
+    return Verdict(file["digest"], None, tuple(warnings), certificate.facts.der)
+
+
+def _get_reported_file(reply: HostReply[LookReply, LookRow], item: KeyItem) -> SuccessorCertificate:
+    """Return what the host has reported about the certificate file of a key's successor, after checking its form."""
+    with checked_form("its certificates"):
+        files: object = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
+        if not isinstance(files, dict) or item["key"] not in files:
+            raise FormatError("a successor's certificate is missing")
+        file: SuccessorCertificate = files[item["key"]]
+        canonical.check_fields(file, _SEEN, "a certificate")
+    return file
 
 
 def _needs_revocation(certificate: issued.Issued, key_id: str) -> bool:
@@ -91,16 +104,26 @@ def _explain_kept(certificate: issued.Issued) -> str:
     return f". Have the serial number {certificate.shown['serial']} revoked, and remove the file to order another"
 
 
-def _make_terms(certificate: issued.Issued, seen: SuccessorCertificate, key_id: str, usage: str | None) -> issued.Terms:
+def _make_terms(certificate: issued.Issued, file: SuccessorCertificate, key_id: str, usage: str | None) -> issued.Terms:
     """Without a CSR of this key, the key's usage says what is requested."""
-    bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
-    asked = _read_request(seen["request"])
-    if asked is None or asked.key_id != key_id:
-        names = certificate.loaded[0].subject, certificate.names[1]
-        asked = Content(key_id, *names, (), (), usage in (None, "certificate_signing"), frozenset(), None, ())
-    if not seen["archived_usage"]:
-        return issued.Terms(asked, usage, may_exceed=True, allowed_bits=asked.key_usage or bits)
-    return issued.Terms(asked, usage, allowed_bits=tuple(sorted(usages.NONSIGNING_BITS)))
+    usage_bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
+    requested = _read_request(file["request"])
+    if requested is None or requested.key_id != key_id:
+        _subject, alternative_names = certificate.names
+        requested = Content(
+            key_id=key_id,
+            subject=certificate.loaded[0].subject,
+            alternatives=alternative_names,
+            key_usage=(),
+            purposes=(),
+            certificate_authority=usage in (None, "certificate_signing"),
+            extensions=frozenset(),
+            signature_hash=None,
+        )
+
+    if file["archived_usage"]:
+        return issued.Terms(requested, usage, allowed_bits=tuple(sorted(usages.NONSIGNING_BITS)))
+    return issued.Terms(requested, usage, may_exceed=True, allowed_bits=requested.key_usage or usage_bits)
 
 
 def _read_request(text: str) -> Content | None:

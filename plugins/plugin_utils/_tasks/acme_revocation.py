@@ -11,8 +11,6 @@ information does not know it.
 
 from __future__ import annotations
 
-from typing import Any
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, note_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_revocation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -40,7 +38,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of acme_revocation."""
     with open_account(task.params["acme"]) as account:
 
-        def revoke(certificate: Any) -> Outcome:
+        def revoke(certificate: x509.Certificate) -> Outcome:
             account.server.restart_timeout()
             if not _may_be_own(account, certificate):
                 return Outcome("unknown")
@@ -53,24 +51,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
-def _may_be_own(account: Account, certificate: Any) -> bool:
+def _may_be_own(account: Account, certificate: x509.Certificate) -> bool:
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return False
     if not any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in names):
         return False
-    server = account.server
-    return "renewalInfo" not in server.directory or renewal_information.look_up(server, certificate) is not None
+
+    if "renewalInfo" not in account.server.directory:
+        return True
+    return renewal_information.look_up(account.server, certificate) is not None
 
 
-def _revoke(account: Account, certificate: Any, reason: str) -> Outcome:
+def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
     payload = {"certificate": encode(certificate.public_bytes(Encoding.DER)), "reason": _REASONS[reason]}
-    answer = account.post(account.server.directory.get("revokeCert"), payload)
-    if answer.ok or answer.error_type == "alreadyRevoked":
-        return Outcome("revoked", changed=answer.ok)
-    problem = f"{account.server.url} does not revoke serial number {certificate.serial_number:x} ({answer.problem})"
+    response = account.post(account.server.directory.get("revokeCert"), payload)
+    if response.ok or response.error_type == "alreadyRevoked":
+        return Outcome("revoked", changed=response.ok)
+
+    problem = f"{account.server.url} does not revoke serial number {certificate.serial_number:x} ({response.problem})"
     # Servers differ in which of the two they use for another CA's or another account's certificate.
-    if answer.error_type in ("malformed", "unauthorized"):
+    if response.error_type in ("malformed", "unauthorized"):
         return Outcome("unknown", problem=problem)
     raise IssuerRefused(f"{problem}; run again, or ask the CA to revoke it")

@@ -39,11 +39,15 @@ def run(
 
         items = task.params["keys"]
         policy_enforcement.check_requests(task.policy, items, items)  # 1
-        predicted = predicted or task.call(protocol.WRITE, None, predicting=True)
+        if predicted is None:
+            predicted = task.call(protocol.WRITE, None, predicting=True)
         warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
-    if predicted and ((task.check_mode and task.vault is None) or _is_settled(predicted)):
+
+    only_predicts = task.check_mode and task.vault is None
+    if predicted and (only_predicts or _is_settled(predicted)):
         return add_warnings(predicted.raw, warnings)
-    return add_warnings(_write_requests(task, confirmed).raw, warnings)
+    reply = _write_requests(task, confirmed)  # 2
+    return add_warnings(reply.raw, warnings)
 
 
 def _is_settled(predicted: HostReply[None, protocol.Row]) -> bool:
@@ -53,7 +57,7 @@ def _is_settled(predicted: HostReply[None, protocol.Row]) -> bool:
 
 def _write_requests(
     task: ControllerTask[protocol.Options], confirmed: Mapping[str, str] | None
-) -> HostReply[None, protocol.Row] | HostReply[protocol.AskReply | None, protocol.Row]:  # 2
+) -> HostReply[None, protocol.Row] | HostReply[protocol.AskReply | None, protocol.Row]:
     """Have the requests written when the vault has all these archives; in check mode, only warn of those it lacks.
 
     Raises:
@@ -61,26 +65,29 @@ def _write_requests(
     """
     if task.vault is None:
         return task.call(protocol.WRITE, None)
+
     request = protocol.AskRequest(confirmed=confirmed) if confirmed else None
-    asked = task.call(protocol.ASK, request)
-    unconfirmed = asked.relay.get("unconfirmed", []) if asked.relay else []
+    first_reply = task.call(protocol.ASK, request)
+    unconfirmed = first_reply.relay.get("unconfirmed", []) if first_reply.relay else []
     if not unconfirmed:
-        return asked
-    archives = confirmed_archives.read(task.vault, [item["key_id"] for item in unconfirmed])
-    missing = [item for item in unconfirmed if not archives.include(item["key_id"], item["sealed_key"])]
-    messages = [_make_message(item) for item in missing]
+        return first_reply
+
+    archives = confirmed_archives.read(task.vault, [key["key_id"] for key in unconfirmed])
+    missing = [key for key in unconfirmed if not archives.include(key["key_id"], key["sealed_key"])]
+    messages = [_make_message(key) for key in missing]
     if missing and not task.check_mode:
-        with task.log.refusals_recorded("provision", [item["key_id"] for item in missing]):
+        with task.log.refusals_recorded("provision", [key["key_id"] for key in missing]):
             raise NotArchivedRefused("; ".join(messages))
+
     reply = task.call(protocol.WRITE, None)
     if missing:
         reply.raw["warnings"] = [*reply.warnings, *messages]
     return reply
 
 
-def _make_message(item: protocol.UnconfirmedKey) -> str:
+def _make_message(key: protocol.UnconfirmedKey) -> str:
     return (
-        f"{item['key']}: this host has a receipt for {item['key_id'][:16]}..., but the vault has no recoverable "
+        f"{key['key']}: this host has a receipt for {key['key_id'][:16]}..., but the vault has no recoverable "
         "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "
         "the vault that has its archive, or set require_receipt: false"
     )

@@ -17,7 +17,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import refused_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -38,9 +38,27 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
-_SEEN = {"request": str, "certificate": str, "digest": str, "issued": str, "newer": bool}
-_SEEN.update(asked=str, issuer_id=str, key_id=str, foreign_key=bool, refused=dict)
+_SEEN = {
+    "request": str,
+    "certificate": str,
+    "digest": str,
+    "issued": str,
+    "newer": bool,
+    "asked": str,
+    "issuer_id": str,
+    "key_id": str,
+    "foreign_key": bool,
+    "refused": dict,
+}
 _NOTE = {"path": str, **refused_replies.FIELDS}
+
+
+@dataclass(frozen=True)
+class _Failure:
+    """One reason why the task fails after the other certificates are installed."""
+
+    message: str
+    error_class: str
 
 
 def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.LookRow] | None = None) -> TaskResult:
@@ -54,28 +72,35 @@ def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.L
         HostFailed: an issuer has failed, or what it issued is refused; all other certificates are installed.
     """
     host_states.require_in_service(task.vault, task.host)
-    rows = _check_seen(seen or task.call(protocol.LOOK, None), len(task.params["keys"]))  # 1
-    plans = [_plan(task, item, row) for item, row in zip(task.params["keys"], rows)]  # 2
-    bans.refuse(task.vault, {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked})
-    around = issuing.Surroundings(task.vault, task.playbook_dir, task.call)
-    # An issuer that is called here reports its own mistakes.
-    uncalled = (plan.issuer for plan in plans if _needs_issuer(plan))
-    uncalled = (issuer for issuer in uncalled if task.check_mode or issuers.needs_tasks(issuer))
-    around.warnings.extend({text for issuer in uncalled for text in issuers.list_remarks(issuer, task.hosts)})
+    items = task.params["keys"]
+    if seen is None:
+        seen = task.call(protocol.LOOK, None)  # 1
+    rows = _check_seen(seen, len(items))
+
+    plans = [_plan(task, item, row) for item, row in zip(items, rows)]  # 2
+    key_ids = {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked}
+    bans.refuse(task.vault, key_ids)
+
+    context = issuing.Surroundings(task.vault, task.playbook_dir, task.call)
+    context.warnings.extend(_collect_issuer_warnings(task, plans))
     if not task.check_mode:
-        plans = _call_issuers(plans, around)  # 3
+        plans = _call_issuers(plans, context)  # 3
+
     plans = [certificate_plans.validate(plan, task.policy) for plan in plans]  # 4
-    is_new = any(plan.refusal and not plan.note for plan in plans)
+    has_new_refusal = any(plan.refusal and not plan.note for plan in plans)
     if not task.check_mode:
-        if task.vault is not None:  # first: the vault must know all that were issued
-            replies = filter(None, (plan.after or plan.refused for plan in plans))
-            known = (key_notes.parse_certificate(task.host, reply.facts.der) for reply in replies)
-            key_notes.add_certificates(task.vault, filter(None, known))
+        _record_issued_certificates(task, plans)  # first, because the vault must know all that were issued
         plans = _write(task, plans)
-    result = _make_result(task, plans, around.warnings)
-    if failures := [*_describe_unissued(plans), *_describe_refused(task, plans, is_new)]:
-        message = ". ".join(text for text, dummy in failures)
-        raise HostFailed({**result, "failed": True, "msg": message, "error_class": failures[0][1]})
+
+    result = _make_result(task, plans, context.warnings)
+    failures = _describe_unissued(plans)
+    refused_plans = [plan for plan in plans if plan.refusal]
+    if refused_plans:
+        refusal = _describe_refused(task, refused_plans, has_new_refusal)
+        failures.append(refusal)
+    if failures:
+        message = ". ".join(failure.message for failure in failures)
+        raise HostFailed({**result, "failed": True, "msg": message, "error_class": failures[0].error_class})
     return result
 
 
@@ -89,11 +114,15 @@ def _check_seen(reply: HostReply[None, protocol.LookRow], count: int) -> list[pr
     return list(reply.results)
 
 
-def _plan(task: ControllerTask[protocol.Options], item: protocol.KeyItem, seen: protocol.LookRow) -> Plan:
+def _plan(task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.LookRow) -> Plan:
     try:
-        plan = certificate_plans.make(item, seen, task.check_mode, task.params["presume_requests"])
-        if plan.asked and plan.before and plan.before.facts.key_id != plan.asked.content.key_id and not seen["asked"]:
-            return replace(plan, warnings=tuple(_check_displaced(task, item, plan.before)))
+        plan = certificate_plans.make(item, inspection, task.check_mode, task.params["presume_requests"])
+        if plan.asked and plan.before:
+            is_for_other_key = plan.before.facts.key_id != plan.asked.content.key_id
+            has_installation_note = bool(inspection["asked"])
+            if is_for_other_key and not has_installation_note:
+                warnings = _check_displaced(task, item, plan.before)
+                return replace(plan, warnings=tuple(warnings))
     except KeyopsError as error:
         raise type(error)(f"{item['certificate']}: {error}") from error
     return plan
@@ -104,11 +133,15 @@ def _check_displaced(task: ControllerTask[protocol.Options], item: protocol.KeyI
 
     Otherwise the path of the key or of the certificate is probably mistyped. Without a vault, nobody can tell.
     """
-    what = f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
+    description = (
+        f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
+    )
     if task.vault is None or not item["key"] or key_bundles.is_wanted(item):
-        return [f"{item['certificate']}: it replaces {what}; that one is kept in the state directory"]
+        return [f"{item['certificate']}: it replaces {description}; that one is kept in the state directory"]
     if not host_claims.was_at(task.vault, task.host, other.facts.key_id, item["key"]):
-        raise KeyExists(f"it is {what}, so it is kept. Correct key or certificate, or remove the file to get a new one")
+        raise KeyExists(
+            f"it is {description}, so it is kept. Correct key or certificate, or remove the file to get a new one"
+        )
     return []
 
 
@@ -116,113 +149,157 @@ def _needs_issuer(plan: Plan) -> bool:
     return plan.is_missing and bool(plan.issuer) and not plan.item["issued"]
 
 
-def _call_issuers(plans: Sequence[Plan], around: issuing.Surroundings) -> list[Plan]:
+def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> set[str]:
+    """Return warnings about the settings of issuers that this task does not call. The others report their errors."""
+    warnings = set()
+    for plan in plans:
+        if _needs_issuer(plan) and (task.check_mode or issuers.needs_tasks(plan.issuer)):
+            warnings.update(issuers.list_remarks(plan.issuer, task.hosts))
+    return warnings
+
+
+def _call_issuers(plans: Sequence[Plan], context: issuing.Surroundings) -> list[Plan]:
     """The plans with the replies; each issuer gets all its CSRs at once."""
-    left = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_tasks(plan.issuer)]
-    replies: dict[str, issuing.Reply] = {}
-    while left:
-        issuer = left[0].issuer
-        own = [plan for plan in left if plan.issuer == issuer]
-        answered = issuing.submit(issuer, [plan.order for plan in own], around)
-        replies.update(zip((plan.item["certificate"] for plan in own), answered))
-        left = [plan for plan in left if plan.item["certificate"] not in replies]
-    return [replace(plan, reply=replies.get(plan.item["certificate"])) for plan in plans]
+    remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_tasks(plan.issuer)]
+    replies_by_path: dict[str, issuing.Reply] = {}
+    while remaining:
+        issuer = remaining[0].issuer
+        batch = [plan for plan in remaining if plan.issuer == issuer]
+        replies = issuing.submit(issuer, [plan.order for plan in batch], context)
+        for plan, reply in zip(batch, replies):
+            replies_by_path[plan.item["certificate"]] = reply
+        remaining = [plan for plan in remaining if plan.item["certificate"] not in replies_by_path]
+    return [replace(plan, reply=replies_by_path.get(plan.item["certificate"])) for plan in plans]
+
+
+def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> None:
+    """Store the new certificates, including the refused ones, in the vault if there is one."""
+    if task.vault is None:
+        return
+    known_certificates = []
+    for plan in plans:
+        certificate = plan.after or plan.refused
+        if certificate is None:
+            continue
+        known = key_notes.parse_certificate(task.host, certificate.facts.der)
+        if known is not None:
+            known_certificates.append(known)
+    key_notes.add_certificates(task.vault, known_certificates)
 
 
 def _write(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> list[Plan]:
     """The plans, with where the host keeps what was replaced or refused."""
-    wanted: list[protocol.NewCertificate] = [
-        {
-            "path": plan.item["certificate"],
-            "content": plan.after.pem,
-            "digest": plan.seen["digest"],
-            "asked": plan.asked.digest,
-        }
-        for plan in plans
-        if plan.after and plan.asked
-    ]
-    # What was handed over in a file is used up, or refused for good.
-    judged = [plan for plan in plans if plan.seen["issued"] and (plan.after or plan.refusal)]
-    handed = [plan.item["certificate"] + protocol.HANDED_OVER for plan in judged]
-    refused: list[protocol.RefusedCertificate] = [
-        {
-            "path": plan.item["certificate"],
-            "content": plan.refused.pem,
-            "serial": plan.refused.shown["serial"],
-            "order": plan.asked.identify_order(plan.item),
-            "problem": str(plan.refusal),
-        }
-        for plan in plans
-        if plan.refused and plan.asked
-    ]
-    if not (wanted or handed or refused):
+    request = _build_write_request(plans)
+    if not (request["write"] or request["remove"] or request["refused"]):
         return list(plans)
-    reply = task.call(protocol.WRITE, protocol.WriteRequest(write=wanted, remove=handed, refused=refused))
+
+    reply = task.call(protocol.WRITE, request)
     with checked_form("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
-        canonical.check_fields(reply.relay, {one["path"]: dict for one in refused}, "the refusals")
+        expected_notes = {refused["path"]: dict for refused in request["refused"]}
+        canonical.check_fields(reply.relay, expected_notes, "the refusals")
         for note in reply.relay.values():
             canonical.check_fields(note, _NOTE, "a refusal")
-    kept = {row["path"]: row["replaced"] or None for row in reply.results}
-    return [
-        replace(plan, replaced=kept.get(path), note=reply.relay.get(path, plan.note))
-        for plan in plans
-        for path in [plan.item["certificate"]]
-    ]
+
+    backups = {row["path"]: row["replaced"] or None for row in reply.results}
+    updated_plans = []
+    for plan in plans:
+        path = plan.item["certificate"]
+        updated_plans.append(replace(plan, replaced=backups.get(path), note=reply.relay.get(path, plan.note)))
+    return updated_plans
+
+
+def _build_write_request(plans: Sequence[Plan]) -> protocol.WriteRequest:
+    """Return the certificates that the host must install or store as refused, and the files that it must remove."""
+    request = protocol.WriteRequest(write=[], remove=[], refused=[])
+    for plan in plans:
+        path = plan.item["certificate"]
+        if plan.after and plan.asked:
+            new = protocol.NewCertificate(
+                path=path, content=plan.after.pem, digest=plan.seen["digest"], asked=plan.asked.digest
+            )
+            request["write"].append(new)
+
+        # A file from the user's tasks is no longer needed once its certificate is installed or refused.
+        if plan.seen["issued"] and (plan.after or plan.refusal):
+            request["remove"].append(path + protocol.HANDED_OVER)
+
+        if plan.refused and plan.asked:
+            refused = protocol.RefusedCertificate(
+                path=path,
+                content=plan.refused.pem,
+                serial=plan.refused.shown["serial"],
+                order=plan.asked.identify_order(plan.item),
+                problem=str(plan.refusal),
+            )
+            request["refused"].append(refused)
+    return request
 
 
 def _explain_note(note: protocol.RefusalNote | None) -> str:
     if note is None:
         return ""
     serial = describe.make_printable(note["serial"])
-    reply = describe.make_printable(note["reply"])
-    path = describe.make_printable(note["path"])
-    return f" (serial number {serial}, kept in {reply}; no other is ordered until you remove {path})"
+    certificate_path = describe.make_printable(note["reply"])
+    note_path = describe.make_printable(note["path"])
+    return f" (serial number {serial}, kept in {certificate_path}; no other is ordered until you remove {note_path})"
 
 
-def _describe_unissued(plans: Sequence[Plan]) -> list[tuple[str, str]]:
+def _describe_unissued(plans: Sequence[Plan]) -> list[_Failure]:
     """Message and error class for each reason why an issuer returned no certificate."""
-    keys: dict[tuple[str, str], list[str]] = {}
+    keys_by_reason: dict[tuple[str, str], list[str]] = {}
     for plan in plans:
         if plan.reply and plan.reply.error:
-            keys.setdefault((plan.reply.error, plan.reply.error_class), []).append(
-                plan.item["key"] or plan.item["path"]
-            )
-    return [(f"No certificate for {', '.join(names)}: {error}", name) for (error, name), names in keys.items()]
+            reason = (plan.reply.error, plan.reply.error_class)
+            keys_by_reason.setdefault(reason, []).append(plan.item["key"] or plan.item["path"])
+
+    failures = []
+    for (error, error_class), keys in keys_by_reason.items():
+        failures.append(_Failure(f"No certificate for {', '.join(keys)}: {error}", error_class))
+    return failures
 
 
 def _describe_refused(
-    task: ControllerTask[protocol.Options], plans: Sequence[Plan], is_new: bool
-) -> list[tuple[str, str]]:
+    task: ControllerTask[protocol.Options], refused_plans: Sequence[Plan], has_new_refusal: bool
+) -> _Failure:
     """Message and error class of the refused certificates, if any; new refusals are also an event."""
-    refused = [plan for plan in plans if plan.refusal]
-    if not refused:
-        return []
-    messages = [f"{plan.item['certificate']}: {plan.refusal}{_explain_note(plan.note)}" for plan in refused]
-    if is_new and task.vault is not None and not task.check_mode:
-        key_ids = [plan.asked.content.key_id if plan.asked else "" for plan in refused]
-        keys = host_claims.list_event_keys(task.vault, task.host, list(zip(key_ids, messages)))
+    messages = [f"{plan.item['certificate']}: {plan.refusal}{_explain_note(plan.note)}" for plan in refused_plans]
+    if has_new_refusal and task.vault is not None and not task.check_mode:
+        refusals = []
+        for plan, reason in zip(refused_plans, messages):
+            key_id = plan.asked.content.key_id if plan.asked else ""
+            refusals.append((key_id, reason))
+        keys = host_claims.list_event_keys(task.vault, task.host, refusals)
         task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
+
     message = (
         f"the issued certificate was rejected, and the existing files are unchanged: {'; '.join(messages)}. Have it "
         "revoked, and correct the issuer's configuration"
     )
-    return [(message, type(refused[0].refusal).__name__)]
+    return _Failure(message, type(refused_plans[0].refusal).__name__)
 
 
-def _make_result(task: ControllerTask[protocol.Options], plans: Sequence[Plan], warnings: Sequence[str]) -> TaskResult:
-    rows = [certificate_plans.make_row(plan, task.check_mode) for plan in plans]
-    scope = "" if task.lockstep else task.host
-    waiting: list[protocol.WaitingRow] = [
-        {**row, "batch": issuers.name_batch(plan.issuer, scope)}
-        for plan, row in zip(plans, rows)
-        if _needs_issuer(plan) and plan.reply is None and not task.check_mode
-    ]
-    return {
-        "changed": any(row["changed"] for row in rows),
-        "results": rows,
-        **({"waiting": waiting} if waiting else {}),
-        "diff": [certificate_plans.make_difference(plan) for plan, row in zip(plans, rows) if row["changed"]],
-        "warnings": [*warnings, *(text for plan in plans for text in plan.warnings)],
-    }
+def _make_result(
+    task: ControllerTask[protocol.Options], plans: Sequence[Plan], issuer_warnings: Sequence[str]
+) -> TaskResult:
+    batch_scope = "" if task.lockstep else task.host
+    rows = []
+    waiting: list[protocol.WaitingRow] = []
+    diff = []
+    warnings = list(issuer_warnings)
+    for plan in plans:
+        row = certificate_plans.make_row(plan, task.check_mode)
+        rows.append(row)
+        if _needs_issuer(plan) and plan.reply is None and not task.check_mode:
+            waiting.append({**row, "batch": issuers.name_batch(plan.issuer, batch_scope)})
+        if row["changed"]:
+            diff.append(certificate_plans.make_difference(plan))
+        warnings.extend(plan.warnings)
+
+    result: TaskResult = {"changed": any(row["changed"] for row in rows), "results": rows}
+    if waiting:
+        result["waiting"] = waiting
+    result["diff"] = diff
+    result["warnings"] = warnings
+    return result

@@ -49,63 +49,76 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     mount = task.params["mount"]
     if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount):
         raise OptionError("mount: it must consist of letters, digits, '_', '.', '-' and '/'")
-    issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
+    get_issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
 
-    def revoke(certificate: Any) -> Outcome:
+    def revoke(certificate: x509.Certificate) -> Outcome:
         stored = _read(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
-        if not _is_own(certificate, stored, issuer_keys):
+        if not _is_own(certificate, stored, get_issuer_keys):
             return Outcome("unknown")
         if stored.get("revocation_time"):
             return Outcome("revoked")
-        return Outcome("revoked", changed=True) if task.check_mode else _revoke(server, mount, certificate)
+        if task.check_mode:
+            return Outcome("revoked", changed=True)
+        return _revoke(server, mount, certificate)
 
     return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
-def _is_own(certificate: Any, stored: Mapping[str, Any], issuer_keys: Callable[[], list[Any]]) -> bool:
+def _is_own(certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]) -> bool:
     if stored:
-        return revocation_outcomes.read_leaf(str(stored.get("certificate"))) == certificate.public_bytes(Encoding.DER)
-    return any(is_signed_by(certificate, key) for key in issuer_keys())
+        stored_der = revocation_outcomes.read_leaf(str(stored.get("certificate")))
+        return stored_der == certificate.public_bytes(Encoding.DER)
+    return any(is_signed_by(certificate, key) for key in get_issuer_keys())
 
 
-def _format_serial(number: int) -> str:
-    return abs(number).to_bytes(max(1, (number.bit_length() + 7) // 8), "big").hex("-")
+def _format_serial(serial: int) -> str:
+    length = max(1, (serial.bit_length() + 7) // 8)
+    return abs(serial).to_bytes(length, "big").hex("-")
 
 
 def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
     names = _read(server, "list", f"{mount}/issuers").get("keys") or []
-    issuers = [_read(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json") for name in names]
+    certificates = []
+    for name in names:
+        issuer = _read(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json")
+        certificates.append(str(issuer.get("certificate")))
+
     try:
-        return [x509.load_pem_x509_certificate(str(row.get("certificate")).encode()).public_key() for row in issuers]
+        return [x509.load_pem_x509_certificate(pem.encode()).public_key() for pem in certificates]
     except ValueError as error:
         raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
 
 
 def _read(server: Server, method: str, path: str) -> Mapping[str, Any]:
     """Empty if the engine has nothing there. These paths need no policy."""
-    answer = server.request(method, path)
-    data = answer.body.get("data")
-    if answer.status == 404 and answer.body.get("errors") == []:
+    response = server.request(method, path)
+    data = response.body.get("data")
+    if response.status == 404 and response.body.get("errors") == []:
         return {}
-    if answer.status != 200 or not isinstance(data, Mapping):
-        raise VaultError(f"{path} cannot be read ({answer.status} {answer.errors}); check that mount is a PKI engine")
+    if response.status != 200 or not isinstance(data, Mapping):
+        raise VaultError(
+            f"{path} cannot be read ({response.status} {response.errors}); check that mount is a PKI engine"
+        )
     return data
 
 
-def _revoke(server: Server, mount: str, certificate: Any) -> Outcome:
-    answer = server.submit("post", f"{mount}/revoke", {"certificate": certificate.public_bytes(Encoding.PEM).decode()})
-    if answer.status == 403:
+def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcome:
+    pem = certificate.public_bytes(Encoding.PEM).decode()
+    response = server.submit("post", f"{mount}/revoke", {"certificate": pem})
+    if response.status == 403:
         raise VaultForbidden(
             f"vault: this credential may not revoke at {mount}/revoke; use that of the duty issuer, and run the "
             "playbook vault with a role of this engine in keyops_vault_pki_roles"
         )
-    data = answer.body.get("data")
-    if answer.status == 200 and isinstance(data, Mapping) and data.get("revocation_time"):
+    data = response.body.get("data")
+    if response.status == 200 and isinstance(data, Mapping) and data.get("revocation_time"):
         return Outcome("revoked", changed=True)
-    warnings = " ".join(" ".join(map(str, answer.body.get("warnings") or [])).split())[:300]
-    if answer.status == 200 and "already expired" in warnings:  # the engine keeps those off its CRL
+
+    warning_text = " ".join(str(warning) for warning in response.body.get("warnings") or [])
+    warning_line = " ".join(warning_text.split())[:300]
+    if response.status == 200 and "already expired" in warning_line:  # the engine keeps those off its CRL
         return Outcome("revoked")
     raise VaultError(
         f"{mount}/revoke did not revoke serial number {certificate.serial_number:x} "
-        f"({answer.status} {answer.errors or warnings}); see the server's log"
+        f"({response.status} {response.errors or warning_line}); see the server's log"
     )

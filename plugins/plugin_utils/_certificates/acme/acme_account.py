@@ -80,6 +80,7 @@ def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
         )
     if facts.bound_usage in NONSIGNING:
         raise OptionError(f"acme.account_key: {path} is a decryption key; generate one with usage: authentication")
+
     key = key_files.read_private_key(path, passphrase, "acme.account_key")
     if facts.algorithm in _CURVES:
         return josepy.JWKEC(key=key), getattr(josepy, _CURVES[facts.algorithm])
@@ -106,60 +107,72 @@ class Account:
     def find(self) -> bool:
         """Whether the server has an account for this key; if so, it signs from now on."""
         if self._url is None:
-            answer = self.post(self.server.directory.get("newAccount"), {"onlyReturnExisting": True})
-            if answer.error_type != "accountDoesNotExist":
-                self._accept(answer)
+            response = self.post(self.server.directory.get("newAccount"), {"onlyReturnExisting": True})
+            if response.error_type != "accountDoesNotExist":
+                self._accept(response)
         return self._url is not None
 
     def register(self) -> None:
         """Create the account unless it exists. An external account binding may be valid only once."""
         if self.find():
             return
+
         directory = self.server.directory
         settings = self._settings
-        meta = directory["meta"] if isinstance(directory.get("meta"), Mapping) else {}
+        meta = directory.get("meta")
+        if not isinstance(meta, Mapping):
+            meta = {}
         if meta.get("termsOfService") and not settings["terms_agreed"]:
             terms = show(str(meta["termsOfService"])[:200])
             raise OptionError(f"acme.terms_agreed: read the CA's terms of service at {terms}, and set it to true")
         if meta.get("externalAccountRequired") and not settings["eab_key_id"]:
             raise OptionError("acme.eab_key_id, acme.eab_hmac_key: this CA requires them; get them from its operator")
-        payload: dict[str, object] = {"termsOfServiceAgreed": settings["terms_agreed"], "contact": settings["contact"]}
+
+        payload: dict[str, object] = {}
+        if settings["terms_agreed"]:
+            payload["termsOfServiceAgreed"] = settings["terms_agreed"]
+        if settings["contact"]:
+            payload["contact"] = settings["contact"]
         if settings["eab_key_id"] and settings["eab_hmac_key"]:
             payload["externalAccountBinding"] = messages.ExternalAccountBinding.from_data(
                 self._key.public_key(), settings["eab_key_id"], settings["eab_hmac_key"].rstrip("="), directory
             )
-        self._accept(self.post(directory.get("newAccount"), {name: value for name, value in payload.items() if value}))
+        response = self.post(directory.get("newAccount"), payload)
+        self._accept(response)
 
-    def _accept(self, answer: AcmeAnswer) -> None:
-        if not answer.ok or not answer.headers.get("Location"):
+    def _accept(self, response: AcmeAnswer) -> None:
+        if not response.ok or not response.headers.get("Location"):
             raise IssuerRefused(
-                f"{self.server.url} refuses the account ({answer.problem}); check acme.account_key, acme.contact and "
+                f"{self.server.url} refuses the account ({response.problem}); check acme.account_key, acme.contact and "
                 "the external account binding"
             )
-        self._url = answer.headers["Location"]
+        self._url = response.headers["Location"]
 
     def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeAnswer:
         """A signed HTTP request, with retries; without a payload it is a POST-as-GET."""
         content = b"" if payload is None else json.dumps(payload).encode()
-        for dummy in range(_NONCE_ATTEMPTS):
-            answer = self.server.retry(lambda: self._post_once(url, content))
-            if answer.error_type != "badNonce":
+        for _attempt in range(_NONCE_ATTEMPTS):
+            response = self.server.retry(lambda: self._post_once(url, content))
+            if response.error_type != "badNonce":
                 break
-        return answer
+        return response
 
     def _post_once(self, url: Any, content: bytes) -> AcmeAnswer:
         if not self._nonce:
-            answer = self._keep_nonce(self.server.send("HEAD", self.server.directory.get("newNonce")))
-            if not answer.ok:
-                return answer
+            response = self.server.send("HEAD", self.server.directory.get("newNonce"))
+            self._keep_nonce(response)
+            if not response.ok:
+                return response
         if not self._nonce:
             raise FormatError(f"{self.server.url} sent no valid Replay-Nonce; check that no proxy removes this header")
+
         nonce = self._nonce
         self._nonce = ""
         signed = jws.JWS.sign(content, self._key, self._algorithm, josepy.b64decode(nonce), str(url), self._url)
-        return self._keep_nonce(self.server.send("POST", url, signed.json_dumps()))
+        response = self.server.send("POST", url, signed.json_dumps())
+        self._keep_nonce(response)
+        return response
 
-    def _keep_nonce(self, answer: AcmeAnswer) -> AcmeAnswer:
-        nonce = answer.headers.get("Replay-Nonce", "")
+    def _keep_nonce(self, response: AcmeAnswer) -> None:
+        nonce = response.headers.get("Replay-Nonce", "")
         self._nonce = nonce if _BASE64URL.fullmatch(nonce) else ""
-        return answer

@@ -76,12 +76,16 @@ class AcmeAnswer:
     @property
     def error_type(self) -> str:
         """Such as ``badNonce``."""
-        return "" if self.ok else str(self.body.get("type", "")).removeprefix("urn:ietf:params:acme:error:")
+        if self.ok:
+            return ""
+        return str(self.body.get("type", "")).removeprefix("urn:ietf:params:acme:error:")
 
     @property
     def problem(self) -> str:
         """For a message."""
-        return f"HTTP {self.status} {describe_problem(self.body)}".strip() if self.status else "no connection"
+        if not self.status:
+            return "no connection"
+        return f"HTTP {self.status} {describe_problem(self.body)}".strip()
 
     @property
     def retry_after(self) -> float | None:
@@ -90,8 +94,10 @@ class AcmeAnswer:
         try:
             if text.isdigit():
                 return float(int(text))
-            moment = email.utils.parsedate_to_datetime(text)
-            return max(0.0, moment.replace(tzinfo=moment.tzinfo or datetime.timezone.utc).timestamp() - time.time())
+            retry_time = email.utils.parsedate_to_datetime(text)
+            if retry_time.tzinfo is None:
+                retry_time = retry_time.replace(tzinfo=datetime.timezone.utc)
+            return max(0.0, retry_time.timestamp() - time.time())
         except (ValueError, OverflowError):
             return None
 
@@ -100,18 +106,27 @@ def describe_problem(document: object) -> str:
     """A problem document (RFC 7807) and its subproblems, as one printable line."""
     if not isinstance(document, Mapping):
         return ""
-    inner = document.get("subproblems")
-    parts = [part for part in (document, *(inner if isinstance(inner, list) else ())) if isinstance(part, Mapping)]
-    texts = [f"{str(part.get('type', '')).rpartition(':')[2]}: {part.get('detail', '')}".strip(": ") for part in parts]
-    return show(" ".join("; ".join(texts).split())[:500])
+    problems = [document]
+    subproblems = document.get("subproblems")
+    if isinstance(subproblems, list):
+        problems.extend(problem for problem in subproblems if isinstance(problem, Mapping))
+
+    descriptions = []
+    for problem in problems:
+        error_type = str(problem.get("type", "")).rpartition(":")[2]
+        descriptions.append(f"{error_type}: {problem.get('detail', '')}".strip(": "))
+    words = "; ".join(descriptions).split()
+    return show(" ".join(words)[:500])
 
 
 def _is_https(url: object) -> bool:
+    if not isinstance(url, str) or not url.isprintable():
+        return False
     try:
-        parts = urlsplit(url) if isinstance(url, str) and url.isprintable() else None
+        parts = urlsplit(url)
     except ValueError:
         return False
-    return bool(parts and parts.scheme == "https" and parts.hostname and parts.username is None)
+    return parts.scheme == "https" and bool(parts.hostname) and parts.username is None
 
 
 class AcmeConnection:
@@ -146,13 +161,13 @@ class AcmeConnection:
     @functools.cached_property
     def directory(self) -> Mapping[str, Any]:
         """RFC 8555 section 7.1.1."""
-        answer = self.get(self.url)
-        if not answer.ok or "newOrder" not in answer.body:
+        response = self.get(self.url)
+        if not response.ok or "newOrder" not in response.body:
             raise IssuerUnavailable(
-                f"acme.directory: {self.url} is not an ACME directory ({answer.problem}); check the URL. Redirects are "
-                "not followed"
+                f"acme.directory: {self.url} is not an ACME directory ({response.problem}); check the URL. Redirects "
+                "are not followed"
             )
-        return answer.body
+        return response.body
 
     def get(self, url: object) -> AcmeAnswer:
         """An unauthenticated GET, with retries."""
@@ -164,19 +179,22 @@ class AcmeConnection:
         Raises:
             IssuerUnavailable: there was none.
         """
-        pauses = iter(_PAUSES)
+        delays = iter(_PAUSES)
         while True:
-            answer = attempt()
-            if answer.status in (429, 503) and answer.retry_after is not None:
-                self.wait(max(answer.retry_after, _PAUSES[0]), f"the end of a retry delay ({answer.problem})")
-            elif answer.status not in (0, 500, 502, 503, 504):
-                return answer
-            elif pause := next(pauses, None):
-                self.wait(pause, f"an answer ({answer.problem})")
-            else:
+            response = attempt()
+            if response.status in (429, 503) and response.retry_after is not None:
+                self.wait(max(response.retry_after, _PAUSES[0]), f"the end of a retry delay ({response.problem})")
+                continue
+            if response.status not in (0, 500, 502, 503, 504):
+                return response
+
+            delay = next(delays, None)
+            if delay is None:
                 raise IssuerUnavailable(
-                    f"{self.url} is unavailable ({answer.problem}); check acme.directory and the network, and run again"
+                    f"{self.url} is unavailable ({response.problem}); check acme.directory and the network, and run "
+                    "again"
                 )
+            self.wait(delay, f"an answer ({response.problem})")
 
     def wait(self, seconds: float, awaited: str) -> None:
         """Sleep, or raise IssuerUnavailable if that would pass the deadline."""
@@ -215,5 +233,5 @@ class AcmeConnection:
             content += part
             if len(content) > _ANSWER_LIMIT:
                 raise FormatError(f"{self.url} sent more than {_ANSWER_LIMIT} bytes; check acme.directory")
-            self.wait(0, "the end of an answer")
+            self.wait(0, "the end of an answer")  # only checks the deadline
         return bytes(content)

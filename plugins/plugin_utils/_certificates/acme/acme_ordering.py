@@ -65,6 +65,15 @@ class Csr:
     identifiers: tuple[tuple[str, str], ...]
 
 
+@dataclass(frozen=True)
+class _PendingAuthorization:
+    """An authorization that is not valid yet, with its DNS name or IP address and the challenge to answer."""
+
+    url: str
+    name: str
+    challenge: Mapping[str, Any]
+
+
 def choose_challenge(settings: AcmeSettings) -> str:
     """The challenge type of the option ``acme``."""
     if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
@@ -72,7 +81,7 @@ def choose_challenge(settings: AcmeSettings) -> str:
     return "http-01" if settings["webroot"] else "dns-01"
 
 
-def read_csr(text: str, kind: str) -> Csr:
+def read_csr(text: str, challenge_type: str) -> Csr:
     """Raises OptionError or FormatError unless the challenge type ``kind`` can validate all of its names."""
     facts = certificate_reading.parse(text.encode(), "request")[0]
     if facts.key_usage is not None and "digitalSignature" not in facts.key_usage:
@@ -82,23 +91,29 @@ def read_csr(text: str, kind: str) -> Csr:
         names = list(extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
     except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension) as error:
         raise OptionError("subject_alt_name: ACME requires a CSR with DNS names or IP addresses; add them") from error
-    return Csr(facts.der, facts.key_id, tuple(dict.fromkeys(_read_identifier(name, kind) for name in names)))
+
+    identifiers = []
+    for name in names:
+        identifier = _read_identifier(name, challenge_type)
+        if identifier not in identifiers:
+            identifiers.append(identifier)
+    return Csr(facts.der, facts.key_id, tuple(identifiers))
 
 
-def _read_identifier(name: Any, kind: str) -> tuple[str, str]:
+def _read_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, str]:
     if isinstance(name, x509.IPAddress):
-        if kind != "http-01":
+        if challenge_type != "http-01":
             raise OptionError(f"subject_alt_name: DNS-01 cannot validate {name.value}; use acme.webroot")
         return "ip", str(name.value)
     if not isinstance(name, x509.DNSName) or not _DNS_NAME.fullmatch(name.value.lower()):
         raise OptionError("subject_alt_name: ACME validates only DNS names and IP addresses; remove the other names")
-    if name.value.startswith("*") and kind != "dns-01":
+    if name.value.startswith("*") and challenge_type != "dns-01":
         raise OptionError(f"subject_alt_name: HTTP-01 cannot validate {name.value}; use acme.dns_tasks")
     return "dns", name.value.lower()
 
 
 def process_each(
-    account: Account, items: Iterable[_ItemT], work: Callable[[_ItemT], _RowT], empty: _RowT
+    account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
 ) -> TaskResult:
     """A module's result, with ``empty`` and an ``error`` as the row of each failure. An outage fails the rest."""
     rows: list[_RowT] = []
@@ -108,131 +123,176 @@ def process_each(
         try:
             if errors and isinstance(errors[-1], IssuerUnavailable):
                 raise errors[-1]
-            rows.append(work(item))
+            rows.append(process(item))
         except KeyopsError as error:
             errors.append(error)
-            failed = empty.copy()
-            failed["error"] = str(error)
-            rows.append(failed)
+            failed_row = empty_row.copy()
+            failed_row["error"] = str(error)
+            rows.append(failed_row)
+
     result = {"changed": len(errors) < len(rows), "results": rows}
     if not errors:
         return result
-    message = f"{len(errors)} of {len(rows)} CSRs failed: {'; '.join(list(dict.fromkeys(map(str, errors)))[:5])}"
+    reasons = []
+    for failure in errors:
+        if str(failure) not in reasons:
+            reasons.append(str(failure))
+    message = f"{len(errors)} of {len(rows)} CSRs failed: {'; '.join(reasons[:5])}"
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
 
 
 def place(account: Account, csr: Csr, replaces: str | None = None) -> str:
     """The URL of an order for the CSR's names."""
     directory = account.server.directory
-    payload = {"identifiers": [{"type": kind, "value": value} for kind, value in csr.identifiers]}
-    named = {"replaces": replaces} if replaces and "renewalInfo" in directory else {}
-    answer = account.post(directory["newOrder"], {**payload, **named})
-    if named and not answer.ok:  # already replaced, or of another account or other names (RFC 9773 section 5)
-        answer = account.post(directory["newOrder"], payload)
-    return _require(answer, f"an order for {csr.identifiers[0][1]}").headers.get("Location", "")
+    identifiers = [{"type": identifier_type, "value": value} for identifier_type, value in csr.identifiers]
+
+    response = None
+    if replaces and "renewalInfo" in directory:
+        response = account.post(directory["newOrder"], {"identifiers": identifiers, "replaces": replaces})
+    # A server refuses to replace a certificate twice, or one of another account or other names (RFC 9773 section 5).
+    if response is None or not response.ok:
+        response = account.post(directory["newOrder"], {"identifiers": identifiers})
+    _require(response, f"an order for {csr.identifiers[0][1]}")
+    return response.headers.get("Location", "")
 
 
-def list_challenges(account: Account, csr: Csr, url: str, kind: str) -> list[Challenge]:
+def list_challenges(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[Challenge]:
     """What must be published for an order: ``name`` of the file or TXT record, and its ``value``."""
-    rows: list[Challenge] = []
-    for dummy, name, challenge in _list_pending(account, csr, url, kind):
-        token = challenge.get("token")
+    challenges: list[Challenge] = []
+    for pending in _list_pending(account, csr, order_url, challenge_type):
+        token = pending.challenge.get("token")
         if not isinstance(token, str) or not _TOKEN.fullmatch(token):
-            raise FormatError(f"the challenge for {name} has an invalid token; tell the CA's operator")
-        proof = f"{token}.{account.thumbprint}"
-        if kind == "http-01":
-            rows.append({"name": token, "value": proof})
+            raise FormatError(f"the challenge for {pending.name} has an invalid token; tell the CA's operator")
+
+        key_authorization = f"{token}.{account.thumbprint}"
+        if challenge_type == "http-01":
+            challenges.append({"name": token, "value": key_authorization})
         else:
-            rows.append({"name": f"_acme-challenge.{name}", "value": encode(hashlib.sha256(proof.encode()).digest())})
-    return rows
+            digest = hashlib.sha256(key_authorization.encode()).digest()
+            challenges.append({"name": f"_acme-challenge.{pending.name}", "value": encode(digest)})
+    return challenges
 
 
-def _list_pending(account: Account, csr: Csr, url: str, kind: str) -> list[tuple[str, str, Mapping[str, Any]]]:
+def _list_pending(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[_PendingAuthorization]:
     """URL, name and challenge of each authorization that is not valid yet."""
-    urls = _require(account.post(url), "the order").body.get("authorizations")
+    urls = _fetch_resource(account, order_url, "the order").get("authorizations")
     if not isinstance(urls, list) or len(urls) > len(csr.identifiers):
         raise FormatError("the order's authorizations do not match its names; tell the CA's operator")
-    ordered = [{"type": each, "value": value.removeprefix("*.")} for each, value in csr.identifiers]
+    ordered_identifiers = []
+    for identifier_type, value in csr.identifiers:
+        ordered_identifiers.append({"type": identifier_type, "value": value.removeprefix("*.")})
+
     pending = []
-    for each in urls:
-        authorization = _require(account.post(each), "an authorization").body
+    for url in urls:
+        authorization = _fetch_resource(account, url, "an authorization")
         if authorization.get("status") == "valid":
             continue
-        if authorization.get("identifier") not in ordered:
+        if authorization.get("identifier") not in ordered_identifiers:
             raise FormatError("the server asks to validate a name that was not ordered; tell the CA's operator")
         name = authorization["identifier"]["value"]
-        pending.append((each, name, _find_challenge(authorization, name, kind)))
+        challenge = _find_challenge(authorization, name, challenge_type)
+        pending.append(_PendingAuthorization(url, name, challenge))
     return pending
 
 
-def _find_challenge(authorization: Mapping[str, Any], name: str, kind: str) -> Mapping[str, Any]:
+def _find_challenge(authorization: Mapping[str, Any], name: str, challenge_type: str) -> Mapping[str, Any]:
     offered = authorization.get("challenges")
-    for challenge in offered if isinstance(offered, list) else ():
-        if isinstance(challenge, Mapping) and challenge.get("type") == kind:
-            return challenge
-    raise IssuerRefused(f"the CA offers no {kind} challenge for {name}; use the other of acme.webroot and dns_tasks")
+    if isinstance(offered, list):
+        for challenge in offered:
+            if isinstance(challenge, Mapping) and challenge.get("type") == challenge_type:
+                return challenge
+    raise IssuerRefused(
+        f"the CA offers no {challenge_type} challenge for {name}; use the other of acme.webroot and dns_tasks"
+    )
 
 
-def validate(account: Account, csr: Csr, url: str, kind: str) -> None:
+def validate(account: Account, csr: Csr, order_url: str, challenge_type: str) -> None:
     """Have the published challenges validated.
 
     Raises:
         IssuerRefused: one is invalid.
     """
-    pending = _list_pending(account, csr, url, kind)
-    for authorization_url, name, challenge in pending:
-        if challenge.get("status") == "pending" and not (answer := account.post(challenge.get("url"), {})).ok:
-            # Another host with the same name may have answered first.
-            authorization = _require(account.post(authorization_url), "an authorization").body
-            if _find_challenge(authorization, name, kind).get("status") == "pending":
-                _require(answer, f"the challenge for {name}")
-    for authorization_url, name, dummy in pending:
-        authorization = _poll(account, authorization_url, "pending", f"the validation of {name}")
+    pending_authorizations = _list_pending(account, csr, order_url, challenge_type)
+    for pending in pending_authorizations:
+        if pending.challenge.get("status") == "pending":
+            _start_validation(account, pending, challenge_type)
+
+    for pending in pending_authorizations:
+        authorization = _poll(account, pending.url, "pending", f"the validation of {pending.name}")
         if authorization.get("status") != "valid":
-            cause = describe_problem(_find_challenge(authorization, name, kind).get("error"))
+            challenge = _find_challenge(authorization, pending.name, challenge_type)
+            cause = describe_problem(challenge.get("error"))
             status = show(str(authorization.get("status"))[:20])
-            raise IssuerRefused(f"the CA could not validate {name} ({cause or status}); {_REMEDIES[kind]}")
+            raise IssuerRefused(
+                f"the CA could not validate {pending.name} ({cause or status}); {_REMEDIES[challenge_type]}"
+            )
 
 
-def finalize(account: Account, csr: Csr, url: str) -> str:
+def _start_validation(account: Account, pending: _PendingAuthorization, challenge_type: str) -> None:
+    """Notify the ACME server that a challenge is published and can be validated."""
+    response = account.post(pending.challenge.get("url"), {})
+    if response.ok:
+        return
+
+    # Another host with the same name may have answered first.
+    authorization = _fetch_resource(account, pending.url, "an authorization")
+    challenge = _find_challenge(authorization, pending.name, challenge_type)
+    if challenge.get("status") == "pending":
+        _require(response, f"the challenge for {pending.name}")
+
+
+def finalize(account: Account, csr: Csr, order_url: str) -> str:
     """The certificate and its chain, of an order whose authorizations are valid."""
     while True:
-        order = _poll(account, url, "pending", "the order to become ready")
+        order = _poll(account, order_url, "pending", "the order to become ready")
         if order.get("status") == "ready":
-            answer = account.post(order.get("finalize"), {"csr": encode(csr.der)})
-            if answer.error_type != "orderNotReady":  # finalized by another host, or by a retry
-                _require(answer, "the CSR")
-            if answer.body.get("status") == "processing":
-                account.server.wait(answer.retry_after or 0, "the certificate")
-        order = _poll(account, url, "processing", "the certificate")
+            response = account.post(order.get("finalize"), {"csr": encode(csr.der)})
+            if response.error_type != "orderNotReady":  # finalized by another host, or by a retry
+                _require(response, "the CSR")
+            if response.body.get("status") == "processing":
+                account.server.wait(response.retry_after or 0, "the certificate")
+
+        order = _poll(account, order_url, "processing", "the certificate")
         if order.get("status") != "valid":
             raise IssuerRefused(f"the order failed ({describe_problem(order.get('error')) or 'no reason'}); run again")
-        chain = _require(account.post(order.get("certificate")), "the certificate's download").content
-        if any(facts.key_id == csr.key_id for facts in certificate_reading.parse(chain, "the ACME server's reply")):
-            return chain.decode("ascii", "replace")
-        url = _place_again(account, csr, url)
+
+        download = account.post(order.get("certificate"))
+        _require(download, "the certificate's download")
+        certificates = certificate_reading.parse(download.content, "the ACME server's reply")
+        if any(certificate.key_id == csr.key_id for certificate in certificates):
+            return download.content.decode("ascii", "replace")
+        order_url = _place_again(account, csr, order_url)
 
 
-def _place_again(account: Account, csr: Csr, used: str) -> str:
+def _place_again(account: Account, csr: Csr, used_url: str) -> str:
     account.server.wait(_FIRST_PAUSE, "an order that no other key uses")
     url = place(account, csr)
-    if url == used or _require(account.post(url), "the order").body.get("status") == "pending":
+    if url == used_url or _fetch_resource(account, url, "the order").get("status") == "pending":
         raise IssuerRefused("the order was used for another key with the same names; run again")
     return url
 
 
 def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
     """The resource, once it has left this status."""
-    pause = _FIRST_PAUSE
+    delay = _FIRST_PAUSE
     while True:
-        answer = _require(account.post(url), awaited)
-        if answer.body.get("status") != status:
-            return answer.body
-        account.server.wait(max(answer.retry_after or pause, _FIRST_PAUSE), awaited)
-        pause = min(2 * pause, _LONGEST_PAUSE)
+        response = account.post(url)
+        _require(response, awaited)
+        if response.body.get("status") != status:
+            return response.body
+        account.server.wait(max(response.retry_after or delay, _FIRST_PAUSE), awaited)
+        delay = min(2 * delay, _LONGEST_PAUSE)
 
 
-def _require(answer: AcmeAnswer, what: str) -> AcmeAnswer:
-    if not answer.ok:
-        raise IssuerRefused(f"the CA refuses {what} ({answer.problem}); correct the reported problem, and run again")
-    return answer
+def _fetch_resource(account: Account, url: str, description: str) -> Mapping[str, Any]:
+    """Return an ACME order or authorization, or raise IssuerRefused with this description."""
+    response = account.post(url)
+    _require(response, description)
+    return response.body
+
+
+def _require(response: AcmeAnswer, description: str) -> None:
+    if not response.ok:
+        raise IssuerRefused(
+            f"the CA refuses {description} ({response.problem}); correct the reported problem, and run again"
+        )

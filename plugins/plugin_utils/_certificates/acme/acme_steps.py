@@ -18,25 +18,26 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
 
 def place_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
     """The result of acme_order; registers the account if it is new. If only some are placed, a failure has them."""
-    kind = acme_ordering.choose_challenge(settings)
-    empty: Row = {"request": None, "url": None, "challenges": []}
+    challenge_type = acme_ordering.choose_challenge(settings)
+    empty_row: Row = {"request": None, "url": None, "challenges": []}
     with open_account(settings) as account:
 
         def order(item: OrderItem) -> Row:
-            csr = acme_ordering.read_csr(item["request"], kind)
+            csr = acme_ordering.read_csr(item["request"], challenge_type)
             if check_mode:
-                return {**empty, "request": item["request"]}
+                return {**empty_row, "request": item["request"]}
+
             account.register()
             url = acme_ordering.place(account, csr, item["replaces"])
-            challenges = acme_ordering.list_challenges(account, csr, url, kind)
+            challenges = acme_ordering.list_challenges(account, csr, url, challenge_type)
             return {"request": item["request"], "url": url, "challenges": challenges}
 
-        return acme_ordering.process_each(account, orders, order, empty)
+        return acme_ordering.process_each(account, orders, order, empty_row)
 
 
 def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
     """The result of acme_certificates. If only some are issued, a failure has them."""
-    kind = acme_ordering.choose_challenge(settings)
+    challenge_type = acme_ordering.choose_challenge(settings)
     with open_account(settings) as account:
 
         def complete(order: Row) -> IssuedRow:
@@ -44,13 +45,15 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
                 raise IssuerRefused(str(order["error"]))
             if check_mode:
                 return {"issued": None}
+
             url = order.get("url")
             if not order.get("request") or not url:
                 raise OptionError("orders: give the results of acme_order unchanged")
-            csr = acme_ordering.read_csr(str(order["request"]), kind)
+            csr = acme_ordering.read_csr(str(order["request"]), challenge_type)
             if not account.find():
                 raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
-            acme_ordering.validate(account, csr, url, kind)
+
+            acme_ordering.validate(account, csr, url, challenge_type)
             return {"issued": acme_ordering.finalize(account, csr, url)}
 
         return acme_ordering.process_each(account, orders, complete, IssuedRow(issued=None))

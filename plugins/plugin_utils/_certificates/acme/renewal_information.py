@@ -14,7 +14,7 @@ import contextlib
 import datetime
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, TypedDict
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -51,47 +51,69 @@ class AdvisedRow(LookRow, RenewalAdvice):
     """A key's row, with the advice on its certificate."""
 
 
-def identify_certificate(certificate: Any) -> str | None:
+def identify_certificate(certificate: x509.Certificate) -> str | None:
     """Its identifier (section 4.1); None without an authority key identifier."""
     try:
-        key = certificate.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier).value.key_identifier
+        extension = certificate.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier)
     except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return None
+    key_identifier = extension.value.key_identifier
+    if not key_identifier:
+        return None
+
     serial = certificate.serial_number
-    return f"{encode(key)}.{encode(serial.to_bytes(serial.bit_length() // 8 + 1, 'big', signed=True))}" if key else None
+    serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big", signed=True)
+    return f"{encode(key_identifier)}.{encode(serial_bytes)}"
 
 
-def look_up(server: AcmeConnection, certificate: Any) -> AcmeAnswer | None:
+def look_up(server: AcmeConnection, certificate: x509.Certificate) -> AcmeAnswer | None:
     """What a server that offers renewal information says; None if it does not know the certificate."""
     identifier = identify_certificate(certificate)
     if identifier is None:
         return None
-    answer = server.get(f"{str(server.directory['renewalInfo']).rstrip('/')}/{identifier}")
-    return None if answer.status in (400, 404) else answer
+    base_url = str(server.directory["renewalInfo"]).rstrip("/")
+    response = server.get(f"{base_url}/{identifier}")
+    if response.status in (400, 404):
+        return None
+    return response
 
 
 def add_windows(
     rows: Sequence[LookRow], items: Sequence[KeyItem], now: datetime.datetime
 ) -> tuple[list[AdvisedRow], list[str]]:
     """The rows of a rotation, with ``renewal_id`` and ``renew_after`` where they are known, and warnings."""
-    result: list[AdvisedRow] = [{**row} for row in rows]
+    advised_rows: list[AdvisedRow] = [{**row} for row in rows]
+    rows_by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
+    for row, item in zip(advised_rows, items):
+        acme = item["acme"]
+        if acme and row["leaf"] and row["issuer_id"] in (None, "", item["issuer_id"]):
+            rows_by_server.setdefault((acme["directory"], acme["ca_cert"]), []).append(row)
+
     warnings = []
-    by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
-    for row, item in zip(result, items):
-        if item["acme"] and row["leaf"] and row["issuer_id"] in (None, "", item["issuer_id"]):
-            by_server.setdefault((item["acme"]["directory"], item["acme"]["ca_cert"]), []).append(row)
-    for (url, ca_cert), own in by_server.items():
+    for (url, ca_cert), server_rows in rows_by_server.items():
         with contextlib.closing(AcmeConnection(url, ca_cert, _TIMEOUT)) as server:
-            for advised in own:
-                try:
-                    advised.update(_read_advice(server, advised, now))
-                except KeyopsError as error:
-                    is_outage = isinstance(error, IssuerUnavailable)
-                    keys = ", ".join(each["key"] for each in own[own.index(advised) :]) if is_outage else advised["key"]
-                    warnings.append(f"{keys}: no renewal information, so only the expiry date counts: {error}")
-                    if is_outage:
-                        break
-    return result, warnings
+            warnings.extend(_add_advice_from_server(server, server_rows, now))
+    return advised_rows, warnings
+
+
+def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now: datetime.datetime) -> list[str]:
+    """Add one server's renewal information to the rows, and return warnings. Stop if the server is unavailable."""
+    warnings = []
+    for index, row in enumerate(rows):
+        try:
+            row.update(_read_advice(server, row, now))
+        except IssuerUnavailable as error:
+            warnings.append(_describe_missing_advice(rows[index:], error))
+            break
+        except KeyopsError as error:
+            warnings.append(_describe_missing_advice([row], error))
+    return warnings
+
+
+def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> str:
+    """Return the warning for keys whose renewal information could not be read."""
+    keys = ", ".join(row["key"] for row in rows)
+    return f"{keys}: no renewal information, so only the expiry date counts: {error}"
 
 
 def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -> RenewalAdvice:
@@ -99,32 +121,39 @@ def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -
         certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"] or ""))
     except (ValueError, x509.InvalidVersion) as error:
         raise FormatError("the host's certificate is malformed") from error
+
     server.restart_timeout()
-    # Section 4.3 forbids asking about an expired certificate.
-    if not row["not_after"] or times.parse(row["not_after"]) <= now or "renewalInfo" not in server.directory:
+    # Section 4.3 forbids querying an expired certificate.
+    if not row["not_after"] or times.parse(row["not_after"]) <= now:
         return {}
-    answer = look_up(server, certificate)
-    if answer is None:
+    if "renewalInfo" not in server.directory:
+        return {}
+
+    response = look_up(server, certificate)
+    if response is None:
         if row["issuer_id"]:
             raise FormatError(f"{server.url} does not know the certificate")
         return {}  # another tool installed it, perhaps from another CA
-    return {"renewal_id": identify_certificate(certificate), "renew_after": _read_window_start(answer)}
+    return {"renewal_id": identify_certificate(certificate), "renew_after": _read_window_start(response)}
 
 
-def _read_window_start(answer: AcmeAnswer) -> datetime.datetime:
-    window = answer.body.get("suggestedWindow")
-    if answer.ok and isinstance(window, Mapping):
+def _read_window_start(response: AcmeAnswer) -> datetime.datetime:
+    window = response.body.get("suggestedWindow")
+    if response.ok and isinstance(window, Mapping):
         start = _read_time(window.get("start"))
         end = _read_time(window.get("end"))
         if start and end and start < end:
             return start
-    raise FormatError(f"the server suggests no valid window ({answer.problem})")
+    raise FormatError(f"the server suggests no valid window ({response.problem})")
 
 
 def _read_time(text: object) -> datetime.datetime | None:
     match = _RFC_3339.fullmatch(str(text).upper())
+    if match is None:
+        return None
+    offset = match[2].replace("Z", "+00:00")
     try:
-        moment = datetime.datetime.fromisoformat(match[1] + match[2].replace("Z", "+00:00")) if match else None
-        return moment and moment.astimezone(datetime.timezone.utc)
+        timestamp = datetime.datetime.fromisoformat(match[1] + offset)
+        return timestamp.astimezone(datetime.timezone.utc)
     except (ValueError, OverflowError):
         return None
