@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Whether an agent's key opens what is sealed to its certificate, tried before anybody seals a key to it.
+"""Test that a recovery agent's key decrypts data encrypted to its certificate, before any key is sealed to the agent.
 
-Cards differ in what they decrypt: an OpenPGP card takes the padding of PKCS#1 v1.5 off an RSA key's messages and does
-nothing else with it. An agent with such a key would approve, and release nothing.
+Cards differ in what they decrypt: an OpenPGP card supports only PKCS#1 v1.5 padding for RSA. An agent with such a key
+would approve a recovery, but could not release any share.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ _REMEDY = "No certificate was issued. Use another card, a P-256 key on an OpenPG
 
 
 def try_share(option: str, certificate: Any, key: Any) -> None:
-    """Raise OpenError unless the key opens a share.
+    """Raise OpenError unless the private key decrypts a test share that is encrypted to the certificate with CMS.
 
     Args:
-        option: that names the key.
-        certificate: of cryptography.
-        key: as ``personal_keys.opened`` gives it.
+        option: The name of the option that specifies the key, for error messages.
+        certificate: The key's ``x509.Certificate``.
+        key: A private key from ``personal_keys.opened``.
     """
     recipient = certificate.public_bytes(Encoding.DER)
     plaintext = os.urandom(32)
@@ -58,7 +58,7 @@ def try_share(option: str, certificate: Any, key: Any) -> None:
 
 
 def try_session_key(option: str, certificate: Any, key: Any) -> None:
-    """Raise OpenError unless the key opens what a token wraps to it, in every way that tokens have."""
+    """Raise OpenError unless the private key decrypts a test session key with each RSA-OAEP hash that tokens use."""
     session_key = os.urandom(32)
     public_key = certificate.public_key()
     for hash_name in wrapped_key.HASHES:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
+"""Read the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
 
 Any encoding that certificate_reading.py supports is accepted. Only certificates and CSRs leave the host, as PEM; the
 controller validates them (plugin_utils/_certificates/issued.py).
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 @dataclass(frozen=True)
 class CertificateFile:
-    """A file with its certificates and CSRs; ``problem`` says why it has none."""
+    """A file with its certificates and CSRs (``parts``). If parsing failed, ``problem`` is the reason."""
 
     file: safe_files.ExistingFile = field(repr=False)
     parts: tuple[CertificateFacts, ...]
@@ -33,26 +33,26 @@ class CertificateFile:
 
     @property
     def digest(self) -> str:
-        """SHA-256 of the file."""
+        """The SHA-256 digest of the file."""
         return hashlib.sha256(self.file.content).hexdigest()
 
     @property
     def certificates(self) -> list[CertificateFacts]:
-        """The parts without CSRs."""
+        """The file's certificates, without CSRs."""
         return [part for part in self.parts if part.kind == certificate_parts.CERTIFICATE]
 
     def keep_path(self, key_id: str) -> CertificateFile:
-        """With only the certificate of this key and its issuers, in that order."""
+        """Return a copy with only the certificate of this key and its issuers, in that order."""
         return replace(self, parts=ca_replies.build_path(self.parts, key_id) or self.parts)
 
     @property
     def text(self) -> str:
-        """The parts as PEM (RFC 7468), without challenge passwords."""
+        """The certificates and CSRs as PEM (RFC 7468), without challenge passwords."""
         return b"".join(pem.write(part.kind.upper(), part.public_der) for part in self.parts).decode()
 
 
 def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
-    """The file at this path, or None if there is none. With a passphrase it may be a keystore."""
+    """Parse a file of certificates or CSRs, or return None if it is missing. With a passphrase, it may be PKCS#12."""
     existing = safe_files.read_existing(path, follow_links=True)
     if existing is None:
         return None
@@ -67,7 +67,7 @@ def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
 
 
 def read_reply(path: str) -> CertificateFile | None:
-    """As ``read``, for a file from a CA, which may also be PKCS#7."""
+    """Parse a certificate file from a CA, which may be PKCS#7, or return None if it is missing."""
     existing = safe_files.read_existing(path, follow_links=True)
     if existing is None:
         return None
@@ -78,7 +78,7 @@ def read_reply(path: str) -> CertificateFile | None:
 
 
 def read_own(path: str | None, key_id: str, passphrase: str | None) -> list[CertificateFacts]:
-    """The certificates of this key in a file; none without one."""
+    """Return the certificates of this key that the file contains, if there is a file."""
     if not path:
         return []
     file = read(path, passphrase)

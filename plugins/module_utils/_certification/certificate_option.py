@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A certificate as an option: PEM text, or the path of a file. It may have expired, for what was signed in its time."""
+"""Read an option that gives a certificate as PEM text or as the path of a file.
+
+An expired certificate is accepted, because it still verifies what was signed while it was valid.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +18,11 @@ _LIMIT = 100_000
 
 
 def read_certificate(value: str | None, option: str) -> bytes | None:
-    """DER of the one certificate that is given; None without one.
+    """Return the DER of the certificate that an option gives as PEM text or as a path, or None if it is unset.
 
     Raises:
-        OptionError: it is none, or several.
-        FileError: the file cannot be read.
+        OptionError: The value does not give exactly one certificate.
+        FileError: The file cannot be read.
     """
     if value is None:
         return None

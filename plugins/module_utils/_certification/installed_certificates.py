@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which certificates this collection installed on a host, and those that it replaced (docs/formats.md).
+"""Record which certificates this collection installed on a host, and back up the replaced ones (docs/formats.md).
 
-A note is named by its certificate's digest, so it stays valid when a rotation moves the file. It is written before the
-certificate is installed. A certificate without a note is somebody else's.
+An installation note is named by its certificate's digest, so it stays valid when a rotation moves the file. It is
+written before the certificate is installed. A certificate without a note was installed by another tool.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ _FIELDS = {"asked": str, "issuer_id": str, "replaced": str}
 
 @dataclass(frozen=True)
 class Note:
-    """How a certificate came here.
+    """The origin of an installed certificate.
 
     Attributes:
-        asked: digest of what its CSR requested.
-        issuer_id: the issuer as the inventory named it, or empty.
-        replaced: the path of the certificate that it replaced, or empty.
+        asked: The digest of what its CSR requested.
+        issuer_id: The issuer as the inventory named it, or empty.
+        replaced: The path of the backup of the certificate that it replaced, or empty.
     """
 
     asked: str
@@ -42,7 +42,7 @@ def _locate(state_dir: str, der: bytes, suffix: str) -> str:
 
 
 def read_note(state_dir: str, file: CertificateFile | None) -> Note | None:
-    """The note of the first certificate in a file; raises StateError if it is damaged."""
+    """Return the installation note of a file's first certificate, if any. Raise StateError if it is damaged."""
     if file is None or not file.certificates:
         return None
     path = _locate(state_dir, file.certificates[0].der, "json")
@@ -57,13 +57,13 @@ def read_note(state_dir: str, file: CertificateFile | None) -> Note | None:
 
 
 def make_note(state_dir: str, der: bytes, note: Note) -> safe_files.NewFile:
-    """The file of a note, for ``store``."""
+    """Return the file with a certificate's installation note, for ``store``."""
     content = canonical.dumps({"format": _FORMAT, **asdict(note)})
     return safe_files.NewFile(_locate(state_dir, der, "json"), content)
 
 
 def make_copy(state_dir: str, file: CertificateFile | None) -> list[safe_files.NewFile]:
-    """The file that keeps the certificates of one that is about to be replaced, if it has any."""
+    """Return the backup of a file that is about to be replaced, or an empty list if it has no certificates."""
     if file is None or not file.certificates:
         return []
     path = _locate(state_dir, file.certificates[0].der, "pem")
@@ -71,7 +71,7 @@ def make_copy(state_dir: str, file: CertificateFile | None) -> list[safe_files.N
 
 
 def store(files: list[safe_files.NewFile]) -> None:
-    """Write notes and copies, durably."""
+    """Write installation notes and certificate backups durably."""
     if files:
         safe_files.make_private_folder(os.path.dirname(files[0].path))
         safe_files.replace_all(files)

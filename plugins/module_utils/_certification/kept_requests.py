@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificate requests of nonsigning keys on tokens: signed while the key is made, and kept.
+"""Sign and store the CSRs of nonsigning keys on tokens while the keys are generated.
 
-Such a key signs its own request while it is a session object, and never again (tokens.md). So the request is made
-when the key is, and lies in ``<state folder>/certificate_requests/<key ID>.pem`` until module csr hands it out. It is
-public, and no key is lost with it: only its own request is.
+Such a key signs its own CSR while it is a session object, and never again (tokens.md). The CSR is therefore stored in
+``<state directory>/certificate_requests/<key ID>.pem``, where the module csr finds it. The file is public, and losing
+it does not lose the key.
 """
 
 from __future__ import annotations
@@ -25,16 +25,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import si
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, request_profiles
 
-#: A request with thousands of names has less.
+#: Even a CSR with thousands of names is smaller.
 _LIMIT = 1024 * 1024
 
 
 def check_request(request: RequestOptions, usage: str, algorithm: str) -> None:
-    """Check the option ``request`` before there is a key.
-
-    Raises:
-        OptionError: it is wrong, or such keys have no request of this kind.
-    """
+    """Raise OptionError if the CSR options are invalid, or such a key gets no CSR when it is generated."""
     if usage not in NONSIGNING:
         raise OptionError(f"request: a key of the usage {usage} can sign a CSR at any time: use csr")
     if can_only_agree(algorithm):
@@ -45,11 +41,7 @@ def check_request(request: RequestOptions, usage: str, algorithm: str) -> None:
 
 
 def read_wanted(request: RequestOptions, usage: str, key_id: str, algorithm: str) -> request_profiles.Content:
-    """What the options ask for.
-
-    Raises:
-        OptionError: one is wrong, or not allowed for the usage.
-    """
+    """Return the CSR content that the options specify. Raise OptionError if one is invalid for the usage."""
     options = PartialContentOptions(
         subject=request.get("subject"),
         subject_alt_name=request.get("subject_alt_name") or [],
@@ -61,7 +53,7 @@ def read_wanted(request: RequestOptions, usage: str, key_id: str, algorithm: str
 
 
 class KeptRequests:
-    """The requests in a state folder."""
+    """The CSRs in a state directory."""
 
     def __init__(self, state_dir: str) -> None:
         self._state_dir = state_dir
@@ -70,11 +62,7 @@ class KeptRequests:
         return os.path.join(self._state_dir, "certificate_requests", f"{key_id}.pem")
 
     def sign(self, request: RequestOptions, draft: Draft) -> bytes:
-        """The request of a key that can still sign.
-
-        Raises:
-            TokenError: the token does not sign it.
-        """
+        """Return a PEM CSR signed by a new key that can still sign. Raise TokenError if the token refuses."""
         algorithm = algorithm_of(draft.public_key)
         content = read_wanted(request, draft.new.usage, draft.key_id, algorithm)
 
@@ -84,10 +72,10 @@ class KeptRequests:
         return foreign_request.write(content, draft.public_key, algorithm, sign)
 
     def keep(self, csrs: dict[str, bytes]) -> None:
-        """Write them, by key ID, durably: before the key is kept, or it would have none for ever.
+        """Write CSRs durably, by key ID. Call this before the keys are persisted, or they may never have a CSR.
 
         Raises:
-            FileError: the state folder cannot be used.
+            FileError: The state directory cannot be used.
         """
         if not csrs:
             return
@@ -97,10 +85,10 @@ class KeptRequests:
         safe_files.replace_all(files)
 
     def read(self, key_id: str) -> tuple[bytes, request_profiles.Content | None, str] | None:
-        """The key's kept request, what it says (None when that does not verify), and its path; None without one.
+        """Return the PEM, content and path of a key's stored CSR, if any. The content is None unless it verifies.
 
         Raises:
-            FormatError: there is something else in its place.
+            FormatError: The file is not a CSR.
         """
         path = self._find_path(key_id)
         existing = safe_files.read_existing(path, _LIMIT)
@@ -109,7 +97,7 @@ class KeptRequests:
         return existing.content, request_profiles.read(existing.content), path
 
     def forget(self, key_id: str) -> None:
-        """Remove the request of a key that is gone."""
+        """Remove the stored CSR of a removed key."""
         path = self._find_path(key_id)
         if os.path.lexists(path):
             safe_files.remove(path)

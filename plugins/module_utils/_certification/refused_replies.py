@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificates that a CA issued and the controller refused (docs/formats.md).
+"""Store the certificates that a CA issued and the controller refused (docs/formats.md).
 
-Each is kept, because it is valid until somebody revokes it. A note for the CSR and issuer keeps later runs from
+Each is kept, because it is valid until it is revoked. A refusal note for the CSR and issuer keeps later runs from
 ordering the same certificate again.
 """
 
@@ -21,17 +21,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
 )
 
 _FORMAT = "keyops-refused/1"
-#: What the controller gets of a note; ``order`` is the digest of what was requested from which issuer.
+#: The members that the controller receives; ``order`` is the digest of what was requested from which issuer.
 FIELDS = {"order": str, "serial": str, "problem": str, "reply": str}
 
 
 def locate_note(state_dir: str, certificate_path: str) -> str:
-    """The note of the last refusal for this certificate path."""
+    """Return the path of the note about the last refusal for this certificate path."""
     return os.path.join(state_dir, "refused", f"{canonical.hash_bytes(os.fsencode(certificate_path))[:32]}.json")
 
 
 def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
-    """``FIELDS``, which are empty without a note, and the ``path`` of the note; raises StateError if it is damaged."""
+    """Return the note about the last refused certificate, or an empty note. Raise StateError if it is damaged."""
     path = locate_note(state_dir, certificate_path)
     existing = safe_files.read_existing(path)
     if existing is None:
@@ -50,7 +50,7 @@ def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
 
 
 def keep(state_dir: str, refused: RefusedCertificate) -> None:
-    """Store ``content`` under its serial number, and then the note for ``path``."""
+    """Store a refused certificate under its serial number, and then the note about its refusal."""
     content = refused["content"].encode()
     note_path = locate_note(state_dir, refused["path"])
     directory = os.path.dirname(note_path)
@@ -69,7 +69,7 @@ def keep(state_dir: str, refused: RefusedCertificate) -> None:
 
 
 def forget(state_dir: str, certificate_path: str) -> None:
-    """Remove the note once a certificate is installed; the refused one stays."""
+    """Remove the refusal note once a certificate is installed. The refused certificate is kept."""
     path = locate_note(state_dir, certificate_path)
     if os.path.lexists(path):
         safe_files.remove(path)

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys that certificates are requested for: read, of which usage, archived if need be, and what signs.
+"""Read and check the keys for which the module csr requests certificates.
 
-A key is a ``PrivateKey`` out of a file, or a ``TokenKey`` (requests_by_tokens.py).
+A key is a ``PrivateKey`` from a file, or a ``TokenKey`` (requests_by_tokens.py).
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Pri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 
-#: A certificate has less.
+#: Any certificate is smaller.
 _LIMIT = 1024 * 1024
 
 
 def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
-    """The PrivateKey of a file, or the TokenKey (requests_by_tokens.py) of a token."""
+    """Return the item's ``PrivateKey`` or ``TokenKey``. A missing key is an error, or None in check mode."""
     if reference.is_token(item["key"]):
         key = tokens.key(item)
         if key is not None:
@@ -52,11 +52,7 @@ def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
 
 
 def content_of(item: KeyItem, key: Any, usage: str, statement: Any) -> request_profiles.Content:
-    """What the key's request is to say.
-
-    Raises:
-        OptionError: an option is wrong, or not allowed for this key.
-    """
+    """Return the desired content of the key's CSR. Raise OptionError if an option is invalid for the key."""
     if statement is not None:
         return statement.wanted(_read_wanted(item, key, usage))
     if isinstance(key, PrivateKey):
@@ -69,7 +65,7 @@ def _read_wanted(item: KeyItem, key: Any, usage: str) -> request_profiles.Conten
 
 
 def statement_of(item: KeyItem, key: Any, tokens: Any) -> Any:
-    """What signs the request of a key that cannot sign (possession_statement.py); None for keys that can."""
+    """Return the statement of possession (RFC 9883) for the CSR of a key that cannot sign, or None for other keys."""
     options = item.get("possession")
     if not _algorithms.can_only_agree(key.facts.algorithm):
         if options is not None:
@@ -77,7 +73,7 @@ def statement_of(item: KeyItem, key: Any, tokens: Any) -> Any:
         return None
     if options is None:
         raise AssertionError("usage_of has refused this key")
-    # Not at the top: other keys need nothing of it.
+    # Not at the top: other keys do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import possession_statement
 
     if reference.is_token(options["key"]):
@@ -95,7 +91,7 @@ def statement_of(item: KeyItem, key: Any, tokens: Any) -> Any:
 
 
 def usage_of(item: KeyItem, key: Any) -> str:
-    """The usage that the key carries; the option's where it carries none."""
+    """Return the usage that the key states, or else the declared one or that of its type, and check it for a CSR."""
     declared = item["usage"]
     bound = key.facts.bound_usage if isinstance(key, PrivateKey) else key.usage(declared)
     if bound == CONFLICT:
@@ -110,6 +106,7 @@ def usage_of(item: KeyItem, key: Any) -> str:
 
 
 def _check_can_request(usage: str, algorithm: str, has_possession: bool) -> None:
+    """Raise an error unless the algorithm suits the usage and is strong enough, and the CSR can be signed."""
     _algorithms.check_usage(usage, algorithm)
     if _algorithms.can_only_agree(algorithm) and not has_possession:
         raise AlgorithmError(
@@ -122,9 +119,9 @@ def _check_can_request(usage: str, algorithm: str, has_possession: bool) -> None
 
 
 def check_archived(item: KeyItem, key: Any, usage: str, state_dir: str, check_mode: bool) -> str | None:
-    """Refuse a nonsigning key without a fitting receipt.
+    """Raise NotArchivedRefused for a nonsigning key without a matching archive receipt.
 
-    In check mode the reason is returned instead, since the same run may archive the key.
+    In check mode, return a warning instead, since the same run may archive the key.
     """
     if usage in usages.SIGNING or not item["require_receipt"]:
         return None

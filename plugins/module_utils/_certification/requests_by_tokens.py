@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys on tokens, for csr: a signing key signs in its token, a nonsigning one has the request that was made with it.
+"""Provide CSRs for keys on tokens. A signing key signs in its token; a nonsigning key has a CSR from its generation.
 
-A card lets such a key sign nothing, ever: there the request is unsigned, and can be made at any time.
+A card never lets a nonsigning key sign. Its CSR is therefore unsigned, and can be created at any time.
 
 Each token is logged in to once, and nothing on it is changed.
 """
@@ -41,7 +41,7 @@ _CONTENT: Final = ("subject", "subject_alt_name", "extended_key_usage", "extensi
 
 
 def _show(content: request_profiles.Content) -> str:
-    """What a request says, in the options' words: ``subject "CN=a", subject_alt_name DNS:a, DNS:b``."""
+    """Describe a CSR's content by option: ``subject "CN=a", subject_alt_name DNS:a, DNS:b``."""
     facts = content.facts()
     descriptions = []
     for name in _CONTENT:
@@ -57,14 +57,14 @@ def _show(content: request_profiles.Content) -> str:
 
 @dataclass(frozen=True)
 class TokenKey:
-    """A key on a token, in the place of a ``PrivateKey``.
+    """A key on a token, used instead of a ``PrivateKey``.
 
     Attributes:
-        facts: public facts; the bound usage is ``signature`` for every key that may sign.
-        handle: of python-pkcs11, while the tokens are open.
-        login: of ``signing.give_pin``.
-        kept: the request that was made with a nonsigning key, and what it says; or None.
-        on_card: whether a nonsigning key could never sign (unsigned_request.py).
+        facts: The public facts. The bound usage is ``signature`` for every key that may sign.
+        handle: The python-pkcs11 object, valid while the tokens are open.
+        login: The result of ``signing.give_pin``.
+        kept: The PEM and content of the CSR that was stored when a nonsigning key was generated.
+        on_card: Whether it is a nonsigning key that could never sign (unsigned_request.py).
     """
 
     facts: KeyFacts
@@ -74,10 +74,10 @@ class TokenKey:
     on_card: bool = False
 
     def usage(self, declared: str | None) -> str | None:
-        """The key's usage, given what the option says of a key that signs.
+        """Return the key's usage. A token does not distinguish the three signing usages, so the option decides.
 
         Raises:
-            OptionError: the option says nothing: attributes do not distinguish the three signing usages.
+            OptionError: The key signs, and no usage is declared.
         """
         bound = self.facts.bound_usage
         if bound not in usages.SIGNING:
@@ -87,10 +87,10 @@ class TokenKey:
         return declared if declared in usages.SIGNING else bound
 
     def content(self, item: ContentOptions, usage: str) -> request_profiles.Content:
-        """What the request is to say.
+        """Return the desired content of the key's CSR.
 
         Raises:
-            OptionError: an option is wrong, or a nonsigning key has no such request.
+            OptionError: An option is invalid, or a nonsigning key has no stored CSR that matches the options.
         """
         facts = self.facts
         if usage in usages.SIGNING or self.on_card:
@@ -116,11 +116,7 @@ class TokenKey:
         return stored
 
     def request(self, content: request_profiles.Content) -> bytes:
-        """The PEM of the request.
-
-        Raises:
-            TokenError: the token does not sign it.
-        """
+        """Return the key's stored CSR or a new one, as PEM. Raise TokenError if the token refuses to sign."""
         if self.kept is not None:
             return self.kept[0]
         facts = self.facts
@@ -134,16 +130,13 @@ class TokenKey:
 
 
 class TokenKeys:
-    """The keys on tokens that a task names; a context in which they can sign."""
+    """A context manager that opens the tokens of a task's keys, so that the keys can sign."""
 
     def __init__(self, items: Sequence[KeyAccess], state_dir: str, check_mode: bool) -> None:
-        """
-        Args:
-            items: those of the option ``keys``, and of ``possession`` in them, that are on tokens.
-            check_mode: the same run would have made a token that is missing.
+        """Check the URIs and PINs. Check mode allows a missing token, which a real run would have created.
 
         Raises:
-            OptionError: an item has no PIN, or options of a key file.
+            OptionError: An item has no PIN, or has a passphrase.
         """
         requested = []
         for item in items:
@@ -172,12 +165,11 @@ class TokenKeys:
         self._tokens.__exit__(*raised)
 
     def signer(self, options: KeyAccess) -> Signer:
-        """The key of the option ``possession``.
+        """Return the token key of the option ``possession``, which signs the CSR of a key that cannot sign.
 
         Raises:
-            KeyNotFound: there is none.
-            OptionError: it does not sign.
-            TokenAmbiguous, KeyExists, KeyUnreadable: the reference does not name one readable key.
+            KeyNotFound, OptionError: The key is missing, or may not sign.
+            TokenAmbiguous, KeyExists, KeyUnreadable: The URI does not identify one readable key.
         """
         with named(options["key"]):
             key = self.key(options)
@@ -194,11 +186,11 @@ class TokenKeys:
         return Signer(serialization.load_der_public_key(facts.public_key), sign)
 
     def key(self, item: KeyAccess) -> TokenKey | None:
-        """The item's key, or None when there is none.
+        """Return the token key that the item's URI identifies, or None if it is missing.
 
         Raises:
-            TokenAmbiguous, KeyExists, KeyUnreadable: the reference does not name one readable key.
-            StateError: the kept request is damaged.
+            TokenAmbiguous, KeyExists, KeyUnreadable: The URI does not identify one readable key.
+            StateError: The key's stored CSR is damaged.
         """
         token = self._tokens.of(item["key"])
         if token is None:

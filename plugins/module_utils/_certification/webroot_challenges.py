@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files of ACME HTTP-01 challenges (RFC 8555 section 8.3). They are public; acme_ordering.py checks the names.
+"""Publish and remove the files of ACME HTTP-01 challenges (RFC 8555 section 8.3).
 
-The web server's user may own the webroot, so a link at a file's name is replaced and never followed.
+The files are public, and acme_ordering.py checks their names. The web server's user may own the webroot, so a link at
+a file's name is replaced and never followed.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _DIRECTORY = ".well-known/acme-challenge"
 
 
 def publish(webroot: str, challenges: Mapping[str, str]) -> None:
-    """Write a file for each token. Directories that exist keep their modes."""
+    """Write each ACME challenge token's key authorization into the webroot. Existing directories keep their modes."""
     if not os.path.isdir(webroot):
         raise OptionError(
             f"acme.webroot: {webroot} is not a directory on this host. Give the directory that the web server serves"
@@ -43,7 +44,7 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
 
 
 def withdraw(webroot: str, challenges: Mapping[str, str]) -> None:
-    """Remove the files."""
+    """Remove the files of these ACME challenges from the webroot."""
     for token in challenges:
         path = os.path.join(webroot, _DIRECTORY, token)
         try:

@@ -89,5 +89,5 @@ class AskReply(TypedDict):
 
 #: Write the CSRs, relying on the host's receipts.
 WRITE: Step[None, None, Row] = Step(None)
-#: The same, unless an archive is unconfirmed: then nothing changes, and there is a relay instead of rows.
+#: Write the CSRs unless an archive is unconfirmed: then nothing changes, and there is a relay instead of rows.
 ASK: Step[AskRequest | None, AskReply | None, Row] = Step("ask")

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options that say what a CSR requests, and the facts that are reported of it."""
+"""Declare the options that specify what a CSR requests, and the facts that are reported about it."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ class NameOptions(TypedDict):
 
 
 class RequestOptions(NameOptions):
-    """What any key may request (``_options.REQUESTED``)."""
+    """The CSR options for any key (``_options.REQUESTED``)."""
 
     extended_key_usage: list[str]
     extensions: list[ExtensionOption]
 
 
 class SignerRequestOptions(RequestOptions):
-    """What a signing key may request (``_options.REQUESTED_BY_SIGNER``)."""
+    """The CSR options for a signing key (``_options.REQUESTED_BY_SIGNER``)."""
 
     certificate_authority: bool
     tls_feature: list[str]

@@ -100,7 +100,7 @@ class WriteRequest(TypedDict):
     """The changes to the host's files."""
 
     write: list[NewCertificate]
-    #: The paths of the handed-over files that are used up.
+    #: The paths of the files with the suffix ``HANDED_OVER`` that have been processed.
     remove: list[str]
     refused: list[RefusedCertificate]
 

@@ -2,13 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A recovery agent's certificates: the signing one signed with its own key, the other ones with that as well.
+"""Issue a recovery agent's certificates. The agent's signing key signs all of them, including its own.
 
-An existing certificate is kept, whoever issued it: a team with its own CA puts its certificates in place of these.
+An existing certificate is kept regardless of its issuer, so a team with its own CA can supply the certificates instead.
 An expired one is an error.
-Every request must verify, the first one must belong to the signing key, and no two may be for one key. A signing key
-on a token (a smart card) signs there. With the options ``encryption_key`` and ``wrapping_key``, these keys are tried
-before anything is written (agent_trial.py): what only decrypts has not signed its request, and this is its proof.
+
+Every CSR must verify, the signing CSR must belong to the signing key, and no two CSRs may be for the same key. A
+signing key on a token (a smart card) signs there. The keys in the options ``encryption_key`` and ``wrapping_key`` are
+tested before anything is written (agent_trial.py): a key that only decrypts has not signed its CSR, so the test is its
+proof of possession.
 """
 
 from __future__ import annotations
@@ -47,12 +49,12 @@ except ImportError as error:
     note_missing_library(error)
 
 
-#: Options that name keys to be tried.
+#: The decryption test for each option that names a key.
 _TRIALS = {"encryption_key": agent_trial.try_share, "wrapping_key": agent_trial.try_session_key}
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring."""
+    """Check a recovery agent's existing certificates, issue the missing ones, and test the decryption keys."""
     params = task.params
     paths = _list_paths(params)
     options = [f"{purpose}_certificate" for purpose in _choose_purposes(params)]
@@ -100,7 +102,7 @@ def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: 
 
 
 def _describe(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
-    """A certificate's row of the result. The file of a team's own authority may hold more than the certificate."""
+    """Return the result row of a certificate file. It has only the certificate, though a CA's file may contain more."""
     if is_new and check_mode:
         return {"path": path, "changed": True, "certificate": None}
     certificate = _read_certificate_file(path, "certificate")
@@ -109,7 +111,7 @@ def _describe(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
 
 
 def _find_certificate(params: protocol.Options, new_files: list[safe_files.NewFile], option: str) -> Any:
-    """The certificate of this option, which is there or about to be written."""
+    """Return the certificate that an option names, from the files that are about to be written or else from disk."""
     paths = _list_paths(params)
     if option not in paths:
         raise OptionError(f"{option}: is missing, but is required to test {option.replace('_certificate', '_key')}")
@@ -133,6 +135,7 @@ def _list_paths(params: protocol.Options) -> dict[str, str]:
 
 
 def _choose_purposes(params: protocol.Options) -> list[str]:
+    """Return the purposes of the agent's keys: signing, encryption and, if its options are set, wrapping."""
     has_wrapping_csr = params.get("wrapping_request") is not None
     has_wrapping_certificate = params.get("wrapping_certificate") is not None
     if has_wrapping_csr != has_wrapping_certificate:
@@ -145,7 +148,7 @@ def _choose_purposes(params: protocol.Options) -> list[str]:
 
 
 def _check_kept(params: protocol.Options, missing: list[str]) -> None:
-    """Raise OptionError when an existing certificate is not for the key of its request."""
+    """Raise OptionError if an existing certificate is for another key than its CSR."""
     paths = _list_paths(params)
     for purpose in _choose_purposes(params):
         option = f"{purpose}_certificate"
@@ -165,7 +168,7 @@ def _check_kept(params: protocol.Options, missing: list[str]) -> None:
 
 
 def _to_come(task: HostTask[protocol.Options]) -> bool:
-    """Whether this check run would have made key and requests only now."""
+    """Return whether this is check mode and the signing key or a CSR is missing, which a real run would create."""
     params = task.params
     paths = _list_paths(params)
     inputs = [paths[f"{purpose}_request"] for purpose in _choose_purposes(params)]
@@ -175,6 +178,7 @@ def _to_come(task: HostTask[protocol.Options]) -> bool:
 
 
 def _issue(params: protocol.Options, missing: list[str], signing_key: Any) -> list[safe_files.NewFile]:
+    """Check the agent's CSRs, sign the missing certificates, and return their files without writing them."""
     paths = _list_paths(params)
     csrs = {}
     for purpose in _choose_purposes(params):
@@ -215,6 +219,7 @@ def _check_csr_keys(csrs: dict[str, x509.CertificateSigningRequest], signing_key
 
 
 def _request(path: str, option: str) -> x509.CertificateSigningRequest:
+    """Read a CSR file and verify its signature."""
     existing = safe_files.read_existing(path, KEY_FILE_LIMIT)
     if existing is None:
         raise KeyNotFound(f"{option}: there is no CSR at {path}; create it with csr first")
@@ -237,6 +242,7 @@ def _load_certificate(content: bytes, option: str) -> Any:
 
 
 def _parse(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ...], option: str) -> Any:
+    """Parse the first PEM block with one of these labels. Raise FormatError if it or its public key is unreadable."""
     try:
         parsed = parser(pem.read_contents(content, labels)[0])
         parsed.public_key()
@@ -256,11 +262,12 @@ def _make_certificate(
     signing_key: Any,
     days: int,
 ) -> bytes:
+    """Sign a certificate with the CSR's subject, key and extensions, and return it as PEM."""
     if not 1 <= days <= 36500:
         raise OptionError("days: it must be 1 to 36500")
     now = times.now()
     builder = x509.CertificateBuilder(issuer, csr.subject, csr.public_key(), x509.random_serial_number())
-    # An hour back: the clocks of agents and hosts differ.
+    # Backdate by an hour, because the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=days))
 

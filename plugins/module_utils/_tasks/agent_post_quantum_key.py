@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A recovery agent's ML-KEM key and its certificate, signed with the agent's signing key.
+"""Generate a recovery agent's ML-KEM key, and issue its certificate with the agent's signing key.
 
-The key cannot sign, so it has no certificate request: the certificate is made from its public half. An existing key or
-certificate is kept, whoever made it; a team with its own CA puts its certificate there.
+An ML-KEM key cannot sign, so it has no CSR: the certificate is issued from its public key. An existing key or
+certificate is kept regardless of its origin, so a team with its own CA can supply the certificate instead.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ except ImportError as error:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring."""
+    """Create a recovery agent's ML-KEM key and certificate if they are missing, and check the existing ones."""
     params = task.params
     check_new_passphrase(params["passphrase"])
     if not 1 <= params["days"] <= 36500:
@@ -94,7 +94,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _read_kept(path: str, content: bytes) -> str:
-    """PEM of the certificate alone, since a CA's file may hold more; raises OptionError if it has expired."""
+    """Return the PEM of the certificate alone, since a CA's file may contain more. Raise OptionError if it expired."""
     encoded = agent_certificate.read_certificate(content, "certificate", None, loads_key=False)
     certificate = x509.load_der_x509_certificate(encoded)
     agent_certificate.require_unexpired({path: certificate}, times.now())
@@ -127,7 +127,7 @@ def _require_same_key(content: bytes, key: Any) -> None:
 
 
 def _certify(params: protocol.Options, key: Any) -> bytes:
-    """PEM of a certificate that allows keyEncipherment and nothing else."""
+    """Issue a certificate for the ML-KEM key that allows only keyEncipherment, and return it as PEM."""
     issuer_file = safe_files.read_file(params["signing_certificate"], KEY_FILE_LIMIT)
     issuer_der = agent_certificate.read_certificate(issuer_file, "signing_certificate", None)
     issuer = x509.load_der_x509_certificate(issuer_der)
@@ -135,7 +135,7 @@ def _certify(params: protocol.Options, key: Any) -> bytes:
 
     now = times.now()
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
-    # An hour back: the clocks of agents and hosts differ.
+    # Backdate by an hour, because the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=params["days"]))
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Request certificates: one PKCS#10 file per key.
+"""Write one PKCS#10 CSR file per key.
 
-1. Read every key and check its usage, its receipt and all options; nothing is changed before that is done for all.
-2. Keep a request that says what is asked for and verifies; sign anew where it does not.
-3. Write: each file whole or not at all. Only a request is ever replaced; anything else in its place is an error.
+1. Read every key, and check its usage, its receipt and all options. Nothing changes until all keys have passed.
+2. Keep a CSR that has the desired content and verifies; otherwise sign a new one.
+3. Write each file atomically. Only a CSR is ever replaced; any other file at its path is an error.
 
-The request of a nonsigning key on a token was made with the key (kept_requests.py), and is handed out here.
-A nonsigning key is certified only when this host's receipt shows that it is archived: otherwise messages would be
-encrypted to a key that can still be lost. A controller with a vault uses the step ``ask``, to confirm those archives
-before anything is changed.
+The CSR of a nonsigning key on a token was signed when the key was generated (kept_requests.py), and is copied here.
+A nonsigning key is certified only if this host's receipt shows that it is archived: otherwise messages would be
+encrypted to a key that can still be lost. A controller with a vault uses the step ``ask`` to confirm those archives
+before anything changes.
 """
 
 from __future__ import annotations
@@ -40,10 +40,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
 
-#: A request with thousands of names has less.
+#: Even a CSR with thousands of names is smaller.
 _LIMIT = 1024 * 1024
-#: Of a new file that no mode is named for, and the widest: whoever can write a request can have another key certified
-#: under this name.
+#: The default and widest mode. A user who can write a CSR can have another key certified under its name.
 _MODE = 0o644
 #: The default and the widest mode for a CSR with a challenge password.
 _SECRET_MODE = 0o600
@@ -52,17 +51,14 @@ _WIDEST_SECRET_MODE = 0o640
 
 @dataclass(frozen=True)
 class _Planned:
-    """One item of ``keys``, checked.
+    """The checked plan for one item of ``keys``.
 
     Attributes:
-        item: the options.
-        path, mode: of the request's file; without a mode, an existing file keeps its own.
-        key: a PrivateKey, or a TokenKey; None when there is none yet, in check mode.
-        usage, content: None as well.
-        existing: the request's file, or None.
-        before: what the existing request says, or None.
-        warning: for the user, or None.
-        statement: what signs the request of a key that cannot sign, or None.
+        path, mode: The CSR file's path and mode. Without a mode, an existing file keeps its own.
+        key: A ``PrivateKey`` or ``TokenKey``. If it is missing in check mode, this and all later fields are None.
+        content: The desired content of the CSR.
+        existing, before: The existing CSR file, and its content if it verifies.
+        statement: The statement of possession of a key that cannot sign.
     """
 
     item: protocol.KeyItem = field(repr=False)
@@ -78,24 +74,24 @@ class _Planned:
 
     @property
     def rewrites(self) -> bool:
-        """Whether the request is signed anew."""
+        """Whether a new CSR is signed."""
         return self.content is None or self.before != self.content
 
     @property
     def adjusts(self) -> bool:
-        """Whether an existing request gets another mode or owner."""
+        """Whether a CSR file that is kept needs another mode, owner or group."""
         if self.rewrites or self.existing is None:
             return False
         return safe_files.needs_attributes(self.existing, self.mode, self.item["owner"], self.item["group"])
 
     @property
     def protection(self) -> safe_files.Protection:
-        """Mode, owner and group of the file that is written; what is not named is as in the one that it replaces."""
+        """The mode, owner and group of the new file. They default to those of the file that it replaces."""
         return choose_next_protection(self.existing, self.mode, self.item["owner"], self.item["group"], _MODE, _MODE)
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.AskReply, protocol.Row]:
-    """See the module's docstring."""
+    """Write the CSRs of the task's keys, or return the archives that the vault must confirm first."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
@@ -109,7 +105,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.AskReply, proto
 
 
 def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> Any:
-    """The keys on tokens, open until the end of the task; None without any."""
+    """Open the task's tokens until the stack closes, and return their ``TokenKeys``, or None if there are none."""
     all_keys: list[protocol.KeyAccess] = []
     for item in task.params["keys"]:
         all_keys.append(item)
@@ -125,7 +121,7 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contex
             raise OptionError(f"{key['key']}: pin: a key file has a passphrase, not a PIN: give passphrase")
     if not token_keys:
         return None
-    # Not at the top: keys in files need nothing of tokens.
+    # Not at the top: key files do not need the token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.requests_by_tokens import TokenKeys
 
     return stack.enter_context(TokenKeys(token_keys, state_dir, task.check_mode))
@@ -134,7 +130,7 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contex
 def _list_unconfirmed(
     plans: Sequence[_Planned], state_dir: str, relay: protocol.AskRequest | None
 ) -> list[protocol.UnconfirmedKey]:
-    """The nonsigning keys that are to be certified on the strength of their receipts, and that nobody has confirmed."""
+    """Return the nonsigning keys whose new CSR relies on an archive receipt that the vault has not confirmed."""
     confirmed = relay["confirmed"] if relay else {}
     unconfirmed: list[protocol.UnconfirmedKey] = []
     for plan in plans:
@@ -142,7 +138,7 @@ def _list_unconfirmed(
             continue
         key_id = plan.key.facts.key_id
         receipt = _receipts.read_receipt(state_dir, key_id)
-        # In check mode it may be missing, and the plan has a warning.
+        # In check mode the receipt may be missing; the plan then has a warning.
         if receipt is not None and confirmed.get(key_id) != receipt.sealed_key:
             unconfirmed.append({"key": plan.item["key"], "key_id": key_id, "sealed_key": receipt.sealed_key})
     return unconfirmed
@@ -151,6 +147,7 @@ def _list_unconfirmed(
 def _request(
     task: HostTask[protocol.Options], plans: Sequence[_Planned]
 ) -> FlowResult[protocol.AskReply, protocol.Row]:
+    """Write the planned CSRs, except in check mode, and return the module's result."""
     changes = [plan.rewrites or plan.adjusts for plan in plans]
     written: dict[str, bytes] = {}
     if not task.check_mode:
@@ -167,7 +164,7 @@ def _request(
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
-    """Raise OptionError unless every request has an absolute path of its own, which is no key's."""
+    """Raise OptionError unless every CSR has an absolute path of its own that is not a key file."""
     conflicts = {}
     for item in items:
         if not reference.is_token(item["key"]):
@@ -184,6 +181,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+    """Plan one key's CSR, and name the key in any error."""
     try:
         return _plan_readable(item, state_dir, check_mode, tokens)
     except KeyopsError as error:
@@ -191,6 +189,7 @@ def _plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any)
 
 
 def _plan_readable(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+    """Check one key and its options, and return the plan for its CSR."""
     path = os.path.normpath(item["path"])
     mode = _read_mode(item["mode"])
     key = keys.read_key(item, check_mode, tokens)
@@ -238,6 +237,7 @@ def _read_mode(text: str | None) -> int | None:
 
 
 def _choose_secret_mode(mode: int | None, existing: safe_files.ExistingFile | None) -> int:
+    """Return the file mode for a CSR with a challenge password, which must not be world-readable."""
     if mode is not None and mode & ~_WIDEST_SECRET_MODE:
         raise OptionError("mode: everybody could read the challenge password in the CSR; use '0600' or '0640'")
     if mode:
@@ -250,6 +250,7 @@ def _choose_secret_mode(mode: int | None, existing: safe_files.ExistingFile | No
 def _read_existing(
     path: str, parse: Callable[[bytes], request_profiles.Content | None]
 ) -> tuple[safe_files.ExistingFile | None, request_profiles.Content | None]:
+    """Return the existing CSR file and its parsed content. Raise FileError if the file is not a CSR."""
     existing = safe_files.read_existing(path, _LIMIT)
     if existing is None:
         return None, None
@@ -262,7 +263,7 @@ def _read_existing(
 
 
 def _carry_out(plans: Sequence[_Planned]) -> dict[str, bytes]:
-    """Sign, then write; the contents that were written by path."""
+    """Sign all new CSRs, then write them and adjust the other files. Return the new CSRs by path."""
     to_sign = [plan for plan in plans if plan.rewrites]
     csrs = {plan.path: _sign(plan) for plan in to_sign}  # 2
     files = [safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherits=True) for plan in to_sign]
@@ -276,6 +277,7 @@ def _carry_out(plans: Sequence[_Planned]) -> dict[str, bytes]:
 
 
 def _sign(plan: _Planned) -> bytes:
+    """Sign the planned CSR and return it as PEM."""
     if plan.key is None or plan.content is None:
         raise AssertionError("only items that are signed come here")
     if plan.statement is not None:
@@ -298,6 +300,7 @@ def _sign(plan: _Planned) -> bytes:
 
 
 def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.Row:
+    """Return the result row of one CSR. It omits a CSR with a challenge password."""
     row: protocol.Row = {
         "key": plan.item["key"],
         "path": plan.path,
@@ -335,6 +338,7 @@ def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.
 
 
 def _compare(plan: _Planned) -> Diff:
+    """Return the diff of a CSR's content and file attributes."""
     before: dict[str, object] = {}
     if plan.before:
         before.update(plan.before.facts())

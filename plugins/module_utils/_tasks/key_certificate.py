@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files of requests and certificates, for key_certificate: the controller judges, and this reads and writes.
+"""Read and write the CSR and certificate files for key_certificate. The controller validates them.
 
-Step ``look``: nothing but certificates and requests leaves the host, whatever the paths name.
+Step ``look``: only certificates and CSRs leave the host, whatever the paths point to.
 
-Step ``write``: a file is replaced whole, and only while it is as it was looked at. The certificate that it had is kept
-first (installed_certificates.py). Refused replies are kept, too (refused_replies.py).
+Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
+backed up first (installed_certificates.py). Refused certificates are stored, too (refused_replies.py).
 
 Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 """
@@ -42,12 +42,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-#: Of a new certificate, and the widest: everybody may read it.
+#: The default and widest mode of a certificate file.
 _MODE = 0o644
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Inspect the CSRs and certificates, install certificates, or publish or withdraw ACME challenges."""
     if task.step in (protocol.PUBLISH.name, protocol.WITHDRAW.name):
         _update_challenges(task)
         return FlowResult(False, [])
@@ -87,7 +87,7 @@ def _update_challenges(task: HostTask[protocol.Options]) -> None:
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
-    """Raise OptionError unless every file has an absolute path of its own."""
+    """Raise OptionError unless every CSR and certificate has an absolute path of its own."""
     taken: set[str] = set()
     for item in items:
         for option, path in (("path", item["path"]), ("certificate", item["certificate"])):
@@ -100,6 +100,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _look_at(item: protocol.KeyItem, state_dir: str) -> protocol.LookRow:
+    """Return the item's existing CSR and certificates, and what the state directory records about them."""
     csr_file = _read(item["path"], certificate_parts.REQUEST)
     certificate_file = _read_certificate(item)
     csr_text = csr_file.text if csr_file else ""
@@ -128,7 +129,7 @@ def _look_at(item: protocol.KeyItem, state_dir: str) -> protocol.LookRow:
 
 
 def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
-    """None where the task does not let us see the key."""
+    """Return the public facts of the item's key file, or None if the task cannot read it."""
     if not item["key"] or not os.path.isabs(item["key"]):
         return None
     try:
@@ -138,6 +139,7 @@ def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
 
 
 def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
+    """Return the item's existing certificates, which may be stored in the key file."""
     path = item["certificate"]
     if key_bundles.is_wanted(item):
         bundle = certificate_files.read(path, item["passphrase"])
@@ -165,16 +167,20 @@ def _read_time_of_change(path: str) -> int:
 
 
 def _read(path: str, kind: str) -> CertificateFile | None:
-    """The file with certificates or CSRs, or None; raises FileError if it holds something else."""
+    """Read a file of certificates or of CSRs, if it exists. Raise FileError if it contains anything else."""
     return _check_kind(certificate_files.read(path), path, kind)
 
 
 def _read_reply(path: str) -> CertificateFile | None:
+    """Read a CA's certificate file, if it exists. Raise FileError if it contains anything else."""
     return _check_kind(certificate_files.read_reply(path), path, certificate_parts.CERTIFICATE)
 
 
 def _read_handed_over(path: str) -> str:
-    """Its certificates. An error page becomes a text that the controller refuses, so that only this key fails."""
+    """Return the PEM of the certificates that the user's own issuer tasks have stored at this path.
+
+    An error page becomes a text that the controller refuses, so that only this key fails.
+    """
     reply = certificate_files.read_reply(path)
     if reply is None:
         return ""
@@ -185,6 +191,7 @@ def _read_handed_over(path: str) -> str:
 
 
 def _check_kind(file: CertificateFile | None, path: str, kind: str) -> CertificateFile | None:
+    """Return the file, or raise FileError if it contains anything but this kind: certificates or CSRs."""
     if file is None:
         return None
     content = file.file.content
@@ -199,6 +206,7 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
 def _write(
     new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> list[protocol.WriteRow]:
+    """Install new certificates, after storing their installation notes and backups of the old ones."""
     new_files = []
     old_files = []
     state_files = []
@@ -230,6 +238,7 @@ def _write(
 def _make_file(
     item: protocol.KeyItem, existing: safe_files.ExistingFile | None, certificates: Sequence[CertificateFacts]
 ) -> safe_files.NewFile:
+    """Return the new certificate file in the existing file's format: PEM, DER, or together with the private key."""
     path = item["certificate"]
     ders = [certificate.der for certificate in certificates]
     if key_bundles.is_wanted(item):

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the services of a host see of its keys: copies of certificates, and whether they have loaded the current files.
+"""Maintain the certificate copies that a host's services read, and track whether they have loaded the current files.
 
-1. A key is *ready* if it exists and its certificate, where it has one, belongs to it. Services are never told of a pair
+1. A key is *ready* if it exists and its certificate, if it has one, matches it. Services are never notified of a pair
    that they could not load.
-2. ``leaf``, ``chain`` and ``fullchain`` of ready keys are brought in line with ``certificate``.
-3. The *version* of a key is a digest of its key ID and certificates. It is *pending* until the task names it in
+2. ``leaf``, ``chain`` and ``fullchain`` of ready keys are updated from ``certificate``.
+3. The *version* of a key is a digest of its key ID and certificates. It is *pending* until the task lists it in
    ``notified``, so a run that is killed or whose reload fails leaves the work to the next one.
-4. A key that is seen for the first time is pending only if this collection installed its certificate, or the task says
-   that it has changed. Adopting a host restarts nothing.
+4. A key that is seen for the first time is pending only if this collection installed its certificate, or the task
+   lists it as changed. Adopting a host restarts nothing.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ _MODE = 0o644
 
 
 class _Note(TypedDict):
-    """What the services have loaded of one key, as it is stored in the state directory."""
+    """The version of a key that the services have loaded, as stored in the state directory."""
 
     format: str
     key: str
@@ -75,7 +75,7 @@ class _CopyUpdate:
 
 @dataclass(frozen=True)
 class _Key:
-    """One item of ``keys``. ``version`` is empty unless it is ready; ``copies`` are new and old files."""
+    """One inspected item of ``keys``. ``version`` is empty unless the key is ready."""
 
     item: protocol.KeyItem = field(repr=False)
     key_id: str = ""
@@ -85,7 +85,7 @@ class _Key:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, protocol.Row]:
-    """See the module's docstring."""
+    """Update the leaf and chain files, and report the keys whose services must be reloaded."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     warnings: list[str] = []
@@ -126,6 +126,7 @@ def _build_diff(copy: _CopyUpdate) -> Diff:
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
+    """Raise OptionError unless every certificate copy has a source and an absolute path of its own."""
     taken = set()
     for item in items:
         for source in (item["key"], item["certificate"]):
@@ -146,7 +147,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
-    """Return the path of each copy that the item requests, by option."""
+    """Return the path of each certificate copy that the item requests, by option."""
     paths: dict[str, str] = {}
     for option in COPIES:
         path = item[option]
@@ -156,6 +157,7 @@ def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
 
 
 def _look(item: protocol.KeyItem, warnings: list[str]) -> _Key:
+    """Read a key and its certificate. If they match, compute their version and plan the certificate copies."""
     file = None
     if item["certificate"]:
         file = certificate_files.read(item["certificate"], item["passphrase"])
@@ -180,6 +182,7 @@ def _look(item: protocol.KeyItem, warnings: list[str]) -> _Key:
 
 
 def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) -> tuple[_CopyUpdate, ...]:
+    """Return the item's leaf, chain and fullchain files that must be written for these certificates."""
     paths = _list_copy_paths(item)
     old_files = {}
     existing: dict[str, list[bytes]] = {option: [] for option in COPIES}
@@ -216,6 +219,7 @@ def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[b
 
 
 def _read_copy(path: str) -> CertificateFile | None:
+    """Read an existing certificate copy. Raise FileError if it is a link or contains anything else."""
     file = certificate_files.read(path)
     if file is None:
         return None
@@ -233,7 +237,7 @@ def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
 
 
 def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tuple[protocol.Row, bool]:
-    """The row of a key, and whether its note was current; notes what the services know."""
+    """Record which version of a key its services have loaded. Return its row, and whether the record was current."""
     location = key.item["key"]
     path = os.path.join(state_dir, "served", note_name(location))
     old_note = _read_note(path)
@@ -248,7 +252,7 @@ def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tup
 
     note: _Note = {"format": _FORMAT, "key": location, "key_id": key.key_id, "version": key.version}
     if is_pending or (old_note and not key.version):
-        # An empty version keeps the key pending, whatever made it so.
+        # An empty version keeps the key pending, whatever the cause was.
         note["version"] = ""
         had_predecessor = is_listed_as_changed or (installed and installed.replaced)
         if old_note:
@@ -274,6 +278,7 @@ def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tup
 
 
 def _read_note(path: str) -> _Note | None:
+    """Read the record of the key version that the services have loaded, if there is one."""
     existing = safe_files.read_existing(path)
     if existing is None:
         return None

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A requester's certificate: signed with its own key, and renewed before it ends.
+"""Maintain the self-signed certificate of the key that signs recovery requests, and renew it before it expires.
 
-Recovery agents compare the request ID and the owner with what a person tells them; the certificate only says which key
-signed the request. So a self-signed certificate is as good as an authority's, and it is replaced here when it ends soon
-or the key was replaced. An authority's is never touched: what is wrong with it is reported.
+Recovery agents confirm the request ID and the key owner with a person; the certificate only shows which key signed the
+recovery request. A self-signed certificate is therefore as good as one from a CA. It is replaced when it expires soon
+or the key was replaced. A CA's certificate is never changed; its problems are only reported.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _RENEWED = 60
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring."""
+    """Issue or renew the self-signed certificate of the key that signs recovery requests."""
     params = task.params
     path = params["certificate"]
     key_path = reference.parse_path(params["key"]).path
@@ -70,10 +70,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _judge_issued(path: str, matches_key: bool, expiry: datetime.datetime, now: datetime.datetime) -> list[str]:
-    """What is wrong with an authority's certificate.
+    """Return a warning if a CA-issued certificate expires soon or has expired.
 
     Raises:
-        OptionError: it is for another key.
+        OptionError: The certificate is for another key.
     """
     if not matches_key:
         raise OptionError(
@@ -87,10 +87,11 @@ def _judge_issued(path: str, matches_key: bool, expiry: datetime.datetime, now: 
 
 
 def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
-    # A common name has 64 characters at most (RFC 5280, appendix A).
+    """Issue a self-signed certificate that allows only digitalSignature, and return it as PEM."""
+    # A common name has at most 64 characters (RFC 5280, appendix A).
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name[:64])])
     builder = x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
-    # An hour back: the clocks of agents and hosts differ.
+    # Backdate by an hour, because the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
     builder = builder.not_valid_after(now + datetime.timedelta(days=_DAYS))
     usage = x509.KeyUsage(

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What key_certificate does with each item: keep its certificate, install a new one, or refuse that."""
+"""Plan what key_certificate does for each item: keep its certificate, install a new one, or refuse the new one."""
 
 from __future__ import annotations
 
@@ -44,20 +44,21 @@ _NO_CERTIFICATE = CertificateSummary(
 
 @dataclass(frozen=True)
 class Plan:
-    """One item of ``keys``.
+    """The plan for one item of ``keys``.
 
     Attributes:
-        item, seen: the options, and what the host has.
-        asked: None in check mode, when the same run would have made the request.
-        before: the host's present certificate, or None.
-        problem: why there is no certificate to keep; empty when there is one.
-        after: the one that takes its place, or None.
-        refusal: why what was issued does not.
-        refused: what was issued, if it is refused and can be read.
-        note: the host's note of that refusal, or of an earlier one that still applies.
-        warnings: for the user.
-        replaced: where the host keeps ``before`` now, or None.
-        reply: what the item's issuer answered in this task, or None.
+        item: The item's options.
+        seen: The files that the host has reported.
+        asked: The host's CSR. It is None in check mode if a real run would have created it.
+        before: The host's current certificate, if any.
+        problem: Why the item needs a new certificate; empty if the current one is kept.
+        after: The validated new certificate, if any.
+        refusal: Why the issued certificate is not installed.
+        refused: The issued certificate, if it is refused and readable.
+        note: The host's note of this refusal, or of an earlier one that still applies.
+        warnings: Warnings for the user.
+        replaced: The path of the host's backup of the replaced certificate, if any.
+        reply: The issuer's reply, if it was called in this task.
     """
 
     item: KeyItem
@@ -75,7 +76,7 @@ class Plan:
 
     @property
     def is_missing(self) -> bool:
-        """Whether it needs a certificate, and none was refused for its present CSR."""
+        """Whether the item needs a new certificate, and none was refused for its current CSR."""
         return bool(self.problem) and self.refusal is None
 
     @property
@@ -85,16 +86,16 @@ class Plan:
 
     @property
     def order(self) -> OrderItem:
-        """What its issuer gets. The CSR can be missing only in check mode, which calls no issuer."""
+        """The order to submit to the issuer. The CSR can be missing only in check mode, which calls no issuer."""
         csr_pem = self.asked.pem if self.asked else ""
         return {"request": csr_pem, "replaces": self.item["replaces"]}
 
 
 def make(item: KeyItem, inspection: LookRow, check_mode: bool, presume_requests: bool) -> Plan:
-    """The plan before any issuer is called.
+    """Decide whether an item keeps its certificate or needs a new one, before any issuer is called.
 
     Raises:
-        OptionError, FileMissing: the CSR differs from the item, or nothing can supply a missing certificate.
+        OptionError, FileMissing: The CSR differs from the item, or nothing can supply a missing certificate.
     """
     if item["issuer"] is not None:
         issuers.check(item["issuer"], str(item["key"]))
@@ -129,7 +130,7 @@ def make(item: KeyItem, inspection: LookRow, check_mode: bool, presume_requests:
 
 
 def validate(plan: Plan, policy: object) -> Plan:
-    """The plan with the new certificate, if there is one, or with its refusal."""
+    """Validate the newly issued certificate, if there is one, and return the plan with it or with its refusal."""
     item = plan.item
     csr = plan.asked
     reply = plan.reply
@@ -149,7 +150,7 @@ def validate(plan: Plan, policy: object) -> Plan:
 
 
 def make_row(plan: Plan, check_mode: bool) -> Row:
-    """An item of the results."""
+    """Return the result row for an item's new or current certificate. It omits a CSR with a challenge password."""
     certificate = plan.after or plan.before
     summary = _describe(certificate) if certificate else _NO_CERTIFICATE
     row: Row = {
@@ -186,7 +187,7 @@ def _describe(certificate: Issued) -> CertificateSummary:
 
 
 def make_difference(plan: Plan) -> Diff:
-    """An item of the diff."""
+    """Return the diff from the current certificate to the new one, or to the CSR if none is issued yet."""
     path = plan.item["certificate"]
     before = _describe(plan.before) if plan.before else ""
 

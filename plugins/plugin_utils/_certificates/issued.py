@@ -2,19 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Validates every new certificate, from an issuer or at ``*.next``, before it is used. ``validate`` refuses:
+"""Validate every new certificate, from an issuer or at ``*.next``, before it is used. A certificate is refused if:
 
-1. what cannot be read, or is the certificate of another key;
-2. what is not valid now;
-3. what has no key usage, or one that the request does not ask for: so an archived key never gets one that signs.
+1. it cannot be read, or is for another key;
+2. it is not currently valid;
+3. it has no key usage, or one that the CSR does not request, so an archived key never gets a signing certificate.
    A certificate for TLS alone may add keyEncipherment or keyAgreement, as most CAs do;
-4. what has an extended key usage that the key's usage does not allow, or lacks one that the request asks for
-   (for keys that encrypt, by _usage/usages.py);
-5. an authority's certificate that was not asked for;
-6. what its issuer has not signed, where the issuer's certificate is known;
-7. what the policy forbids.
+4. it has an extended key usage that the key's usage does not allow, or lacks one that the CSR requests
+   (for encryption keys, see _usage/usages.py);
+5. it is a CA certificate, and none was requested;
+6. its issuer has not signed it, where the issuer's certificate is known;
+7. the policy forbids it.
 
-Anything else may differ: a CA has rules of its own. A warning names what it has changed or shortened.
+Anything else may differ, because a CA has rules of its own. A warning names what the CA has changed or shortened.
 """
 
 from __future__ import annotations
@@ -50,13 +50,13 @@ _CLOCKS = datetime.timedelta(minutes=5)
 
 @dataclass(frozen=True)
 class Issued:
-    """A certificate, and the chain above it.
+    """A certificate and its chain.
 
     Attributes:
-        facts: of the certificate.
-        shown: the same for people, as ``private_key_info`` shows certificates.
-        loaded: objects of cryptography, the certificate first.
-        unused: the subjects of other certificates that came with them.
+        facts: The parsed facts of the certificate.
+        shown: The certificate as ``private_key_info`` describes it to users.
+        loaded: The certificate, followed by its chain.
+        unused: The subjects of other certificates in the same reply that are not part of the chain.
     """
 
     facts: CertificateFacts
@@ -66,12 +66,12 @@ class Issued:
 
     @property
     def pem(self) -> str:
-        """As it stands in a file."""
+        """The certificate and its chain as PEM."""
         return "".join(certificate.public_bytes(serialization.Encoding.PEM).decode() for certificate in self.loaded)
 
     @property
     def names(self) -> tuple[str, tuple[str, ...]]:
-        """The subject and the alternative names."""
+        """The certificate's subject and subject alternative names."""
         return self.loaded[0].subject.rfc4514_string(), alternatives_of(self.loaded[0])
 
     @property
@@ -82,30 +82,33 @@ class Issued:
         return begin, end
 
     def check_moment(self) -> None:
-        """Raise CertificateRefused unless it is valid now."""
+        """Raise CertificateRefused unless the certificate is currently valid, allowing for clock skew at its start."""
         begin = self.shown["not_before"]
         end = self.shown["not_after"]
         if not begin or not end or not times.parse(begin) - _CLOCKS <= times.now() < times.parse(end):
             raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
     def ends_within(self, period: datetime.timedelta) -> bool:
-        """Whether it ends so soon; not before its last third, or a short one would be replaced again and again."""
+        """Return whether the certificate expires within the period and is in the last third of its lifetime.
+
+        Without the second condition, a short-lived certificate would be replaced on every run.
+        """
         begin, end = self.validity
         return end - times.now() < min(period, (end - begin) / 3)
 
 
 @dataclass(frozen=True)
 class Terms:
-    """What a certificate is validated against.
+    """The requirements against which a certificate is validated.
 
     Attributes:
-        asked: what the CSR says.
-        usage: of the key; without one, steps 3, 4 and 7 do not apply.
-        policy: the option as the user wrote it, or None.
-        issued_by: the issuer's certificate in PEM, or None where it is not known.
-        may_exceed: steps 3 and 4 only warn if the certificate allows what was requested and more.
-        allowed_bits: the key usage bits that step 3 allows, if not those of the CSR.
-        days: the validity period that was requested, if any.
+        asked: The content of the CSR.
+        usage: The key's usage. Without one, steps 3, 4 and 7 do not apply.
+        policy: The option ``policy`` as the user wrote it, or None.
+        issued_by: The issuer's certificate in PEM, or None if it is unknown.
+        may_exceed: Whether steps 3 and 4 only warn if the certificate allows more than was requested.
+        allowed_bits: The key usage bits that step 3 allows, if not those of the CSR.
+        days: The validity period that was requested, if any.
     """
 
     asked: Content
@@ -118,15 +121,15 @@ class Terms:
 
     @property
     def bits(self) -> tuple[str, ...]:
-        """The key usage bits that step 3 allows."""
+        """The key usage bits that the certificate may have."""
         return self.allowed_bits or self.asked.key_usage
 
 
 def read(pem: str, key_id: str | None = None) -> Issued:
-    """The certificates in a text. With ``key_id`` it is a CA's reply, in which that key's path is looked for.
+    """Parse a certificate and its chain. With ``key_id``, select that key's certification path from a CA's reply.
 
     Raises:
-        CertificateRefused: there is none, or one cannot be read.
+        CertificateRefused: The text has no certificate, or one that cannot be read.
     """
     parse = ca_replies.parse if key_id else certificate_reading.parse
     try:
@@ -143,10 +146,10 @@ def read(pem: str, key_id: str | None = None) -> Issued:
 
 
 def validate(certificate: Issued, terms: Terms, path: str) -> list[str]:
-    """Warnings about the certificate that is to be stored at ``place``.
+    """Validate a new certificate against its CSR and the policy, and return warnings that name its ``path``.
 
     Raises:
-        CertificateRefused, PolicyRefused: see the steps above.
+        CertificateRefused, PolicyRefused: One of the numbered checks in the module's docstring failed.
     """
     facts = certificate.facts
     requested = terms.asked
@@ -180,6 +183,7 @@ def validate(certificate: Issued, terms: Terms, path: str) -> list[str]:
 
 
 def _require_purposes(facts: CertificateFacts, requested: Content) -> None:
+    """Raise CertificateRefused if the certificate has extended key usages, but lacks one that the CSR requests."""
     granted = facts.extended_key_usage
     if not granted:
         return
@@ -191,10 +195,15 @@ def _require_purposes(facts: CertificateFacts, requested: Content) -> None:
 
 
 def _name_purposes(oids: Iterable[str]) -> str:
+    """Return the names of these extended key usages, separated by commas."""
     return ", ".join(usages.name_extended_key_usage(oid) for oid in oids)
 
 
 def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str]:
+    """Raise CertificateRefused if the certificate's key usage or extended key usage allows too much.
+
+    With ``Terms.may_exceed``, return the reason instead, unless the certificate has none of the allowed key usage bits.
+    """
     try:
         _judge_key_usage(facts, terms.bits, usage)
         _judge_purposes(facts, terms.asked, usage)
@@ -208,10 +217,10 @@ def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str
 
 
 def _check_policy(policy: object, path: str, usage: str, certificate: Issued) -> list[str]:
-    """Warnings of the policy; raises PolicyRefused."""
+    """Raise PolicyRefused if the policy forbids the certificate, and otherwise return the policy's warnings."""
     if policy is None:
         return []
-    # Here, so that a play without a policy loads none of it.
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
         policy_enforcement,
         policy_judge,
@@ -231,6 +240,10 @@ def _check_policy(policy: object, path: str, usage: str, certificate: Issued) ->
 
 
 def _judge_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
+    """Raise CertificateRefused if the certificate has no key usage extension, or a bit that is not allowed.
+
+    A TLS certificate may have the usual TLS bits, and the EFS certificate of a nonsigning key may lack the extension.
+    """
     is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
     surplus = []
     if facts.key_usage and not is_tls:
@@ -249,6 +262,7 @@ def _judge_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usa
 
 
 def _judge_purposes(facts: CertificateFacts, requested: Content, usage: str) -> None:
+    """Raise CertificateRefused if the extended key usage exceeds the key's usage, or was requested and is missing."""
     if usage in usages.NONSIGNING:
         surplus = usages.list_beyond_encryption(facts.key_usage, facts.extended_key_usage)
     else:
@@ -268,6 +282,7 @@ def _judge_purposes(facts: CertificateFacts, requested: Content, usage: str) -> 
 
 
 def _judge_signatures(certificate: Issued, issued_by: str | None) -> None:
+    """Verify the certificate's signature against its issuer, if that is known, and each signature within its chain."""
     chain = certificate.loaded
     if issued_by is not None:
         issuer = read(issued_by).loaded[0]
@@ -285,6 +300,7 @@ def _require_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) 
 
 
 def _list_changed(certificate: Issued, requested: Content) -> list[str]:
+    """Describe how the certificate's subject, alternative names and custom extensions differ from the CSR."""
     changes = []
     subject, alternative_names = certificate.names
     requested_subject = requested.subject.rfc4514_string()
@@ -306,7 +322,10 @@ def _list_changed(certificate: Issued, requested: Content) -> list[str]:
 
 
 def _list_changed_limits(certificate: Issued, terms: Terms, usages_are_reported: bool) -> Iterator[str]:
-    """What the CSR leaves open is the CA's choice, and no change."""
+    """Describe how the certificate's usages, CA flag and validity period differ from what was requested.
+
+    Whatever the CSR does not specify is the CA's choice, and is not a difference.
+    """
     facts = certificate.facts
     csr = terms.asked
     if not usages_are_reported:

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Who certifies the keys of a list like ``keyops_keys``, and where their certificates are.
+"""Determine the issuer and the certificate path of each key in a list like ``keyops_keys``.
 
-An issuer is a dictionary with one member, which says its kind: ``acme``, ``pki``, ``authority`` or ``tasks``. An item
-has its own ``issuer``, or that of its host; ``issuer: false`` means none. No message quotes an issuer: a passphrase may
-be in it.
+An issuer is a dictionary with one member, whose name is its kind: ``acme``, ``pki``, ``authority`` or ``tasks``. An
+item has its own ``issuer`` or that of its host; ``issuer: false`` means none. No message quotes an issuer, because it
+may contain a passphrase.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
 _REVOCATION = ("records", "crl_days", "crl_url", "ca_issuers_url", "ocsp_url")
-#: By kind, the members that must be there, and those that may. What ``tasks`` has is a path.
+#: By kind, the required and the optional settings. The value of ``tasks`` is a path instead.
 _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
     "acme": ({"directory", "account_key"}, set(ACME["acme"]["options"]) - {"directory", "account_key"}),
     "pki": ({"role"}, {"mount", "days", "vault"}),
@@ -35,7 +35,7 @@ _MEMBERS: dict[str, tuple[set[str], set[str]]] = {
 _SECRETS = ("key_passphrase", "key_pin")
 #: Not every token can rotate a key, so certificates of keys on tokens are renewed.
 _RENEW_DAYS = 30
-#: What ``key_certificate`` takes of ``request`` in an item.
+#: The suboptions of an item's ``request`` that key_certificate consumes.
 _ASKED = ("path", *REQUESTED_BY_SIGNER)
 
 
@@ -49,10 +49,10 @@ class IssuerGroup(TypedDict):
 
 
 def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
-    """The issuer of an item; None for a key that nobody here certifies.
+    """Return a declared key's own issuer or the default one, or None if this collection does not certify the key.
 
     Raises:
-        OptionError: there is something else than an issuer, or an issuer and no request.
+        OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
     """
     if not (default is None or default is False or isinstance(default, Mapping)):
         raise OptionError(f"keyops_issuer: it must be a dictionary with one of {', '.join(_MEMBERS)}")
@@ -74,7 +74,7 @@ def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None
 
 
 def check(issuer: object, key: str) -> dict[str, Any]:
-    """The issuer of this key; raises OptionError unless it has the right members."""
+    """Return a copy of a key's issuer, or raise OptionError unless it has one kind and the settings of that kind."""
     if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _MEMBERS:
         raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_MEMBERS)}")
     kind, settings = split_issuer(issuer)
@@ -103,10 +103,10 @@ def split_issuer(issuer: Mapping[str, Any]) -> tuple[str, Any]:
 
 
 def certificate_of(item: Mapping[str, Any]) -> str:
-    """Where the certificate of an item with a request is: ``mail.pem`` beside ``mail.csr`` unless the item says it.
+    """Return the certificate path of a declared key that has a CSR. The default for ``mail.csr`` is ``mail.pem``.
 
     Raises:
-        OptionError: the default is the path of the key.
+        OptionError: The default is the path of the key.
     """
     if item.get("certificate"):
         return str(item["certificate"])
@@ -117,10 +117,10 @@ def certificate_of(item: Mapping[str, Any]) -> str:
 
 
 def identify(issuer: Mapping[str, Any]) -> str:
-    """What makes it this issuer and no other; empty if that cannot be told.
+    """Return a stable identifier of the issuer, or an empty string if its CA certificate cannot be read.
 
-    A change rotates keys. So credentials, periods and directories on the controller, which differ between checkouts of
-    one inventory, are left out.
+    A changed identifier causes keys to be rotated. It therefore omits credentials, validity periods and directories on
+    the controller, which differ between checkouts of one inventory.
     """
     kind, settings = split_issuer(issuer)
     if kind == "tasks":
@@ -143,7 +143,7 @@ def identify(issuer: Mapping[str, Any]) -> str:
 
 
 def needs_tasks(issuer: Mapping[str, Any]) -> bool:
-    """Whether only tasks can reach it: the user's own, or one that is delegated to a CA's host or token."""
+    """Return whether only separate Ansible tasks can reach the issuer: the user's, or one on a CA's host or token."""
     kind, settings = split_issuer(issuer)
     if kind == "authority":
         return "host" in settings or is_token(str(settings["key"]))
@@ -151,7 +151,7 @@ def needs_tasks(issuer: Mapping[str, Any]) -> bool:
 
 
 def list_remarks(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
-    """Warnings about a CA whose host or certificate may be mistyped."""
+    """Return warnings about a CA whose host name or certificate path may be mistyped."""
     settings = issuer.get("authority", {})
     if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
         return [f"issuer.authority.host: {settings['host']} is not a host of the inventory; check its name"]
@@ -161,7 +161,11 @@ def list_remarks(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]
 
 
 def name_batch(issuer: Mapping[str, Any], scope: str) -> str:
-    """The same for all CSRs of this scope that one call of a CA can sign; empty for other kinds of issuers."""
+    """Return an ID that is equal for all CSRs that one call of a CA can sign, or "" for other kinds of issuers.
+
+    Args:
+        scope: A host name, or empty if the CSRs of several hosts may be signed together.
+    """
     if "authority" not in issuer:
         return ""
     public_settings = {name: str(value) for name, value in issuer["authority"].items() if name not in _SECRETS}
@@ -170,13 +174,14 @@ def name_batch(issuer: Mapping[str, Any], scope: str) -> str:
 
 
 def _pick_days(settings: object) -> dict[str, object]:
+    """Return the issuer's validity period as the option ``days``, or nothing if it sets none."""
     if isinstance(settings, Mapping) and settings.get("days"):
         return {"days": settings["days"]}
     return {}
 
 
 def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
-    """What key_rotation takes of an issuer. It goes to the host, so it has no credentials."""
+    """Return the options that describe an issuer to key_rotation. They go to the host, so they have no credentials."""
     acme_settings = issuer.get("acme", {})
     acme_server = {name: value for name, value in acme_settings.items() if name in ("directory", "ca_cert")}
     options: dict[str, Any] = {"issuer_id": identify(issuer)}
@@ -186,10 +191,14 @@ def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def sort_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:
-    """One item per issuer: ``kind``, ``settings``, and ``certificates``, which key_certificate takes as ``keys``.
+    """Group the declared keys by issuer, as items for key_certificate. Keys without an issuer are skipped.
+
+    Args:
+        default: The issuer of the keys that do not have their own.
+        passphrases: Whether the items include the keys' passphrases.
 
     Raises:
-        OptionError: see ``issuer_of`` and ``certificate_of``.
+        OptionError: See ``issuer_of`` and ``certificate_of``.
     """
     groups: list[IssuerGroup] = []
     for key in keys:
@@ -238,7 +247,7 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
 
 
 def list_certificates(keys: Iterable[DeclaredKey], default: object) -> list[dict[str, Any]]:
-    """The option ``keys`` of key_certificate, with passphrases and issuers, in the order of ``sort_by_issuer``."""
+    """Convert the declared keys to key_certificate's option ``keys``, with passphrases and ordered by issuer."""
     items = []
     for group in sort_by_issuer(keys, default, passphrases=True):
         for item in group["certificates"]:

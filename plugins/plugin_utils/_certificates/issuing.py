@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Calls the issuers that run on the controller: a file CA, the PKI engine, and ACME with a webroot.
+"""Call the issuers that run on the controller: a CA with a key file, the PKI engine, and ACME with a webroot.
 
-Each takes the options of its module. What it returns is not trusted: key_certificate.py validates it.
+Each takes the options of its module. Its certificates are not trusted: key_certificate.py validates them.
 """
 
 from __future__ import annotations
@@ -41,13 +41,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What an issuer needs of the task.
+    """The parts of the task that an issuer needs.
 
     Attributes:
-        vault: the task's, or None.
-        playbook_dir: what a CA's relative paths start from.
-        call: runs a step of key_certificate on the host.
-        warnings: the issuers add theirs.
+        vault: The task's vault, or None.
+        playbook_dir: The base of a CA's relative paths.
+        call: The function that runs a step of key_certificate on the host.
+        warnings: The list to which the issuers add their warnings.
     """
 
     vault: Any
@@ -58,7 +58,7 @@ class Surroundings:
 
 @dataclass(frozen=True)
 class Reply:
-    """An issuer's reply to one CSR: certificates as text, or why there are none."""
+    """An issuer's reply to one CSR: certificates as text, or an error."""
 
     issued: str = ""
     issued_by: str | None = None
@@ -67,7 +67,7 @@ class Reply:
 
 
 def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings) -> list[Reply]:
-    """A reply to each order, which is ``{"request", "replaces"}``. An issuer's failure is in the replies."""
+    """Submit CSRs to an issuer, and return one reply for each. A failure of the issuer is reported in the replies."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key
     kind, settings = issuers.split_issuer(issuer)
     try:
@@ -85,7 +85,7 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], co
 
     replies = []
     for row in rows:
-        # If no ACME order was placed, the rows are those of acme_order, which have no such member.
+        # If no ACME order was created, the rows are those of acme_order, which have no such member.
         issued = row.get("issued")
         if issued:
             replies.append(Reply(issued, row.get("issued_by")))
@@ -95,6 +95,7 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], co
 
 
 def _validate(spec: ArgumentSpec, options: dict[str, Any], context: Surroundings) -> dict[str, Any]:
+    """Validate an issuer's options against its module's argument spec, and return them with the defaults."""
     try:
         params, warnings = validation.read(spec, options)
     except OptionError as error:
@@ -106,7 +107,8 @@ def _validate(spec: ArgumentSpec, options: dict[str, Any], context: Surroundings
 def _sign_with_file(
     settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
 ) -> TaskResult:
-    # Not at the top, like the other issuers: a run with nothing to sign loads none.
+    """Sign the CSRs with a CA whose key is in a file on the controller."""
+    # Not at the top: it costs about 35 ms, and a run with nothing to sign does not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
     csrs = [order["request"] for order in orders]
@@ -126,6 +128,7 @@ def _sign_with_file(
 def _sign_with_engine(
     settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
 ) -> TaskResult:
+    """Have the CSRs signed by the PKI engine of the issuer's own vault server, or else of the task's."""
     # Not at the top: these need the optional library hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
@@ -156,6 +159,7 @@ def _sign_with_engine(
 def _order_by_acme(
     settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
 ) -> TaskResult:
+    """Obtain certificates by ACME, and publish the HTTP-01 challenges in the host's webroot meanwhile."""
     # Not at the top: it costs about 90 ms, and needs the optional library acme.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps
 
@@ -182,7 +186,10 @@ def _order_by_acme(
 
 
 def _withdraw(relay: ChallengeRequest, context: Surroundings) -> None:
-    """A file that stays is harmless, and must not cost the certificates that were issued."""
+    """Remove the ACME challenge files from the host, and only warn if that fails.
+
+    A leftover file is harmless, whereas an error would lose the certificates that were issued.
+    """
     try:
         context.call(WITHDRAW, relay)
     except HostFailed as error:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Has certificate requests signed by the PKI engine of a vault server.
+"""Have CSRs signed by the PKI engine of a vault server.
 
-Only ``MOUNT/sign/ROLE`` is ever asked: there the engine's role decides what it certifies, and not the request alone.
-What comes back is handed on as it is; whoever uses it checks it (key_certificate.py).
+Only ``MOUNT/sign/ROLE`` is ever called, where the engine's role decides what is certified, and not the CSR alone.
+The certificates are returned unchecked; the caller validates them (key_certificate.py).
 """
 
 from __future__ import annotations
@@ -38,13 +38,15 @@ _NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResult:
-    """The result of vault_certificates. If only some CSRs are signed, it is a failure that has their certificates.
+    """Have the PKI engine sign the CSRs, and return the result of vault_certificates.
+
+    If only some CSRs are signed, the result is a failure that contains their certificates.
 
     Raises:
-        OptionError: mount, role or days cannot be.
-        VaultForbidden: the credential may not have anything signed by this role.
-        IssuerRefused: the role does not certify any of the CSRs.
-        VaultError: the server answers something else.
+        OptionError: The option mount, role or days is invalid.
+        VaultForbidden: The credential may not use this role.
+        IssuerRefused: The role refuses all of the CSRs.
+        VaultError: The server's response is unexpected.
     """
     mount = params["mount"]
     role = params["role"]
@@ -83,6 +85,7 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
 
 
 def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
+    """Combine the response or error of each CSR into a module result. If no CSR was signed, raise the first error."""
     errors = []
     rows = []
     warnings = []
@@ -108,6 +111,7 @@ def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
 
 
 def _read_answer(response: Answer, path: str, index: int) -> Mapping[str, Any]:
+    """Return the body of the engine's response to one CSR, or raise an error if it contains no certificate."""
     if response.status == 403:
         raise VaultForbidden(
             f"vault: this credential may not have certificates signed at {path}; use another credential for the "
@@ -125,7 +129,7 @@ def _read_answer(response: Answer, path: str, index: int) -> Mapping[str, Any]:
 
 
 def _make_row(data: Mapping[str, Any]) -> IssuedRow:
-    """The certificate with the chain above it; whoever verifies has the root already."""
+    """Return the result row with the certificate and its chain. The root is omitted: verifiers already have it."""
     chain = [data["certificate"]]
     for pem in data.get("ca_chain") or []:
         if not _is_root(str(pem)):
@@ -134,6 +138,7 @@ def _make_row(data: Mapping[str, Any]) -> IssuedRow:
 
 
 def _is_root(pem: str) -> bool:
+    """Return whether a CA certificate is self-issued."""
     try:
         certificate = x509.load_pem_x509_certificate(pem.encode())
         return certificate.subject == certificate.issuer

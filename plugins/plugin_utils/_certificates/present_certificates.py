@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Steps 1 and 2 of key_certificate.py: what a host's CSR requests, and whether its present certificate may stay."""
+"""Check a host's CSR, and decide whether its current certificate is kept (steps 1 and 2 of key_certificate.py)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ except ImportError as error:
 
 @dataclass(frozen=True)
 class Asked:
-    """A request, and the usage of its key."""
+    """A host's CSR, and the usage of its key."""
 
     pem: str = field(repr=False)
     content: request_profiles.Content
@@ -50,7 +50,7 @@ class Asked:
 
     @property
     def digest(self) -> str:
-        """Of what it requests."""
+        """The digest of what the CSR requests, which is independent of its signature."""
         facts: dict[str, object] = dict(self.content.facts())
         if self.content.is_for_time_stamps:
             # A certificate from an earlier CSR, in which timeStamping was not critical, is unusable and gets replaced.
@@ -58,16 +58,20 @@ class Asked:
         return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
 
     def identify_order(self, item: KeyItem) -> str:
-        """The digest of what is requested from which issuer."""
+        """Return a digest of the CSR's content and the item's issuer, which identifies a repeated order."""
         issuer_id = item["issuer_id"] or ""
         return canonical.hash_bytes(f"{self.digest} {issuer_id}".encode())
 
 
 def read_asked(item: KeyItem, inspection: LookRow, check_mode: bool, presume_requests: bool) -> Asked | None:
-    """The host's CSR; None in check mode if there is none yet.
+    """Parse the host's CSR and check it against the item's options. In check mode, return None if it is missing.
+
+    Args:
+        presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs.
 
     Raises:
-        OptionError: it differs from the item, and the task does not presume that it would have been rewritten.
+        FileMissing: There is no CSR.
+        OptionError: The CSR is unreadable, or differs from the item.
     """
     csr_pem = inspection["request"]
     if not csr_pem:
@@ -118,12 +122,12 @@ def _parse_csr(pem: str, path: str) -> tuple[request_profiles.Content, str]:
 
 
 def _add_no_password(options: SignerRequestOptions) -> ContentOptions:
-    """Complete the options: key_certificate has no ``challenge_password``."""
+    """Return the CSR options with an unset ``challenge_password``, which key_certificate does not have."""
     return {**options, "challenge_password": None}
 
 
 def judge_kept(csr: Asked | None, inspection: LookRow, item: KeyItem) -> tuple[Issued | None, str]:
-    """The host's present certificate, and why it cannot stay."""
+    """Return the host's current certificate if it is valid, and the reason to replace it, or "" to keep it."""
     if not inspection["certificate"]:
         return None, "there is no certificate yet"
 
@@ -156,7 +160,10 @@ def judge_kept(csr: Asked | None, inspection: LookRow, item: KeyItem) -> tuple[I
 
 
 def _require_first(current: Issued, key_id: str) -> None:
-    """A chain in the wrong order would look like another key's certificate, and be replaced."""
+    """Raise OptionError if the key's certificate is in the file, but not at its beginning.
+
+    A chain in the wrong order would otherwise be mistaken for another key's certificate, and be replaced.
+    """
     key_ids = []
     for certificate in current.loaded:
         der = certificate.public_bytes(serialization.Encoding.DER)
@@ -169,6 +176,7 @@ def _require_first(current: Issued, key_id: str) -> None:
 
 
 def _list_differences(current: Issued, csr: Asked) -> list[str]:
+    """Describe how a certificate's subject, alternative names and extended key usages differ from the CSR."""
     subject, alternative_names = current.names
     requested = csr.content
 
@@ -189,7 +197,7 @@ def _list_differences(current: Issued, csr: Asked) -> list[str]:
 
 
 def list_remarks(item: KeyItem, inspection: LookRow, csr: Asked, current: Issued) -> Iterator[str]:
-    """How a certificate that stays differs from the inventory."""
+    """Yield warnings if a certificate that is kept has other names, purposes or another issuer than the inventory."""
     if inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if differences:

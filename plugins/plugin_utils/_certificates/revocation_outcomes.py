@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What issuers report about revocations: one row for each certificate.
+"""Collect what issuers report about revocations, in one row for each certificate.
 
-A row is ``revoked`` only if an issuer says so. A failure outranks ``unknown``, because the issuer that failed may be
-the one that issued the certificate.
+A row is ``revoked`` only if an issuer reports that. A failure outranks ``unknown``, because the issuer that failed may
+be the one that issued the certificate.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _RANKS = ("unknown", "failed", "revoked")
 
 @dataclass(frozen=True)
 class Outcome:
-    """What one issuer did with one certificate."""
+    """The outcome of one issuer's attempt to revoke one certificate."""
 
     state: str
     changed: bool = False
@@ -45,11 +45,7 @@ class Outcome:
 
 
 def read_leaf(text: str) -> bytes:
-    """The DER of the first certificate in PEM text.
-
-    Raises:
-        FormatError: there is none.
-    """
+    """Return the DER of the first certificate in PEM text, or raise FormatError if there is none."""
     try:
         return pem.read_contents(text.encode(), pem.CERTIFICATE)[0]
     except FormatError as error:
@@ -57,7 +53,10 @@ def read_leaf(text: str) -> bytes:
 
 
 def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate], Outcome]) -> TaskResult:
-    """A module's result. One failure does not stop the other revocations, unless the server is unavailable."""
+    """Call ``revoke`` for each PEM certificate, and return a module result with one row for each.
+
+    One failure does not stop the other revocations, unless the server is unavailable.
+    """
     ders = [read_leaf(text) for text in certificates]
     rows = []
     outage = None
@@ -82,6 +81,7 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
 
 
 def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Outcome:
+    """Parse a certificate and call ``revoke`` for it. The outcome for a malformed certificate is ``unknown``."""
     try:
         certificate = x509.load_der_x509_certificate(der)
     except (ValueError, x509.InvalidVersion):
@@ -90,7 +90,11 @@ def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Ou
 
 
 def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
-    """One row for each distinct certificate, from the ``certificates`` and the task's ``result`` of each issuer."""
+    """Merge the revocation results of several issuers into the most conclusive row for each distinct certificate.
+
+    Args:
+        attempts: For each issuer, the ``certificates`` that it was given and the ``result`` of its task.
+    """
     merged: dict[str, RevocationRow] = {}
     for attempt in attempts:
         result = attempt["result"]
@@ -111,6 +115,7 @@ def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
 
 
 def _rank(row: RevocationRow) -> tuple[int, bool, bool]:
+    """Return a sort key that ranks a revocation row by its state, then by a change, then by having a problem text."""
     return _RANKS.index(row["state"]), bool(row["changed"]), bool(row["problem"])
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Validates the certificate of each successor (issued.py), however it got to ``*.next``.
+"""Validate the certificate of each successor key in a rotation (issued.py), however it got to ``*.next``.
 
 It may allow more than its CSR requests, with a warning, so that a CA's fixed profile does not block a rotation.
 The certificate of an archived key never allows more than encryption.
@@ -39,9 +39,11 @@ _SEEN = {"certificate": str, "request": str, "digest": str, "problem": str, "arc
 
 @dataclass(frozen=True)
 class Verdict:
-    """About the file with this digest; ``problem`` is None if it may be used.
+    """The result of validating the certificate file of a successor key.
 
     Attributes:
+        digest: The digest of the file that was validated.
+        problem: Why the certificate is refused, or None if it may be used.
         needs_revocation: The certificate is refused, but it is for the successor and has not expired. No other is
             ordered until the operator removes the file.
     """
@@ -54,7 +56,7 @@ class Verdict:
 
 
 def validate(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> Verdict:
-    """The verdict on the certificate of one successor; raises FormatError if the host has not sent it."""
+    """Validate the certificate of one successor key. Raise FormatError if the host has not sent it."""
     file = _get_reported_file(reply, item)
     if file["problem"]:
         return Verdict(file["digest"], file["problem"])
@@ -94,18 +96,19 @@ def _get_reported_file(reply: HostReply[LookReply, LookRow], item: KeyItem) -> S
 
 
 def _needs_revocation(certificate: issued.Issued, key_id: str) -> bool:
-    """Return whether a refused certificate is kept. One that has expired or is for another key may be overwritten."""
+    """Return whether a refused certificate must be revoked. An expired one, or another key's, may be overwritten."""
     if certificate.facts.key_id != key_id:
         return False
     return (certificate.shown["not_after"] or "") >= times.write_time(times.now())
 
 
 def _explain_kept(certificate: issued.Issued) -> str:
+    """Return the sentence that asks the operator to revoke a refused certificate and remove its file."""
     return f". Have the serial number {certificate.shown['serial']} revoked, and remove the file to order another"
 
 
 def _make_terms(certificate: issued.Issued, file: SuccessorCertificate, key_id: str, usage: str | None) -> issued.Terms:
-    """Without a CSR of this key, the key's usage says what is requested."""
+    """Return the requirements for a successor key's certificate, from its CSR or else from the key's usage."""
     usage_bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
     requested = _read_request(file["request"])
     if requested is None or requested.key_id != key_id:
@@ -127,7 +130,7 @@ def _make_terms(certificate: issued.Issued, file: SuccessorCertificate, key_id: 
 
 
 def _read_request(text: str) -> Content | None:
-    """None if there is no CSR, or one of another program that requests more than can be compared."""
+    """Return the content of a PEM CSR, or None if there is none or it requests more than can be compared."""
     try:
         return request_profiles.content_of(x509.load_pem_x509_csr(text.encode()))
     except (FormatError, ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):

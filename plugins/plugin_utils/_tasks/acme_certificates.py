@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of acme_certificates."""
+"""The controller side of acme_certificates."""
 
 from __future__ import annotations
 
@@ -13,5 +13,5 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The task's result."""
+    """Complete the ACME orders whose challenges are published, and return their certificates."""
     return acme_steps.complete_orders(task.params["acme"], task.params["orders"], task.check_mode)

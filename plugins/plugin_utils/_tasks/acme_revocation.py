@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Revokes certificates at an ACME server with the account key (RFC 8555 section 7.6). It creates no account.
+"""Revoke certificates at an ACME server with the account key (RFC 8555 section 7.6). No account is created.
 
-ACME has no revocation by serial number: the server gets the whole certificate, and revokes it only if it has issued it
-and this account may. A certificate is not even sent if it has no DNS name or IP address, or if the server's renewal
-information does not know it.
+ACME has no revocation by serial number: the server receives the whole certificate, and revokes it only if it has issued
+it and this account is authorized. A certificate is not even sent if it has no DNS name or IP address, or if the server
+offers renewal information and has none for it.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _REASONS = {"keyCompromise": 1, "cessationOfOperation": 5}
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of acme_revocation."""
+    """Revoke the certificates that the ACME server has issued, and return the outcome for each certificate."""
     with open_account(task.params["acme"]) as account:
 
         def revoke(certificate: x509.Certificate) -> Outcome:
@@ -52,6 +52,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _may_be_own(account: Account, certificate: x509.Certificate) -> bool:
+    """Return whether the ACME server may have issued the certificate, by its names and any renewal information."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
@@ -65,6 +66,7 @@ def _may_be_own(account: Account, certificate: x509.Certificate) -> bool:
 
 
 def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
+    """Send an ACME revocation request for one certificate. Raise IssuerRefused for an unexpected error."""
     payload = {"certificate": encode(certificate.public_bytes(Encoding.DER)), "reason": _REASONS[reason]}
     response = account.post(account.server.directory.get("revokeCert"), payload)
     if response.ok or response.error_type == "alreadyRevoked":

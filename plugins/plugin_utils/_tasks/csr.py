@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of csr.
+"""The controller side of csr: enforce the policy and confirm archives before the host writes its CSRs.
 
-1. With a policy, what it forbids is refused before anything changes.
-2. The host writes the requests. With a vault, it first names the nonsigning keys that would be certified because this
-   host has a receipt of their archive, and writes nothing until the vault has confirmed that archive.
+1. With a policy, anything that it forbids is refused before anything changes.
+2. The host writes the CSRs. With a vault, it first reports the nonsigning keys that would be certified because it has
+   a receipt for their archive, and writes nothing until the vault has confirmed those archives.
 """
 
 from __future__ import annotations
@@ -26,15 +26,15 @@ def run(
     predicted: HostReply[None, protocol.Row] | None = None,
     confirmed: Mapping[str, str] | None = None,
 ) -> TaskResult:
-    """The whole process; returns the task's result.
+    """Check the CSRs against the policy, have the host write them, and return the task's result.
 
     Args:
-        predicted: what the host has just answered in check mode.
-        confirmed: by key ID, the sealed keys that this task has just stored.
+        predicted: The reply that the host has just given in check mode, if any.
+        confirmed: By key ID, the digests of the sealed keys that this task has just stored.
     """
     warnings: list[str] = []
     if task.policy is not None:
-        # Here, so that a play without a policy loads none of it.
+        # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
         items = task.params["keys"]
@@ -51,17 +51,17 @@ def run(
 
 
 def _is_settled(predicted: HostReply[None, protocol.Row]) -> bool:
-    """Whether a real run would answer the same. A prediction only warns of what a real run refuses."""
+    """Return whether a real run would give the same reply as check mode, which only warns where a real run fails."""
     return not (predicted.changed or predicted.warnings)
 
 
 def _write_requests(
     task: ControllerTask[protocol.Options], confirmed: Mapping[str, str] | None
 ) -> HostReply[None, protocol.Row] | HostReply[protocol.AskReply | None, protocol.Row]:
-    """Have the requests written when the vault has all these archives; in check mode, only warn of those it lacks.
+    """Have the host write the CSRs once the vault has confirmed the archives of their nonsigning keys.
 
     Raises:
-        NotArchivedRefused: one is missing. That is an event in the vault's log.
+        NotArchivedRefused: An archive is missing; the refusal is logged in the vault. Check mode only warns.
     """
     if task.vault is None:
         return task.call(protocol.WRITE, None)
@@ -86,6 +86,7 @@ def _write_requests(
 
 
 def _make_message(key: protocol.UnconfirmedKey) -> str:
+    """Return the message for a key that has an archive receipt on the host, but no usable archive in the vault."""
     return (
         f"{key['key']}: this host has a receipt for {key['key_id'][:16]}..., but the vault has no recoverable "
         "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_certificate.
+"""The controller side of key_certificate: have certificates issued, validate them, and install them on the host.
 
-1. The host sends its requests and certificates. A request that asks for something else than the task says goes to no
-   issuer: otherwise the host would choose the names in its certificate.
-2. A valid certificate of the key is kept, unless this collection installed it and the CSR has changed since. Where
-   somebody else's differs from the CSR, or the issuer has changed, a warning says so.
+1. The host sends its CSRs and certificates. A CSR that differs from the task's options goes to no issuer: otherwise
+   the host would choose the names in its certificate.
+2. A valid certificate of the key is kept, unless this collection installed it and the CSR has changed since. There is
+   a warning if a certificate from another tool differs from the CSR, or if the issuer has changed.
 3. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
-4. A new certificate is judged (issued.py, and the policy), and only then put in its place. If it is refused, the old
-   state stays, the other keys get theirs, and with a vault an event says so.
+4. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
+   files stay, the other keys get their certificates, and an event is logged if there is a vault.
 5. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
 """
 
@@ -62,14 +62,14 @@ class _Failure:
 
 
 def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.LookRow] | None = None) -> TaskResult:
-    """The whole process; returns the task's result.
+    """Obtain, validate and install the certificates that the host's keys need, and return the task's result.
 
     Args:
-        seen: what the host has just answered in step 1.
+        seen: The host's reply to step 1, if the caller has just received it.
 
     Raises:
-        OptionError: a request says something else than the task, or nothing was issued for a key that needs it.
-        HostFailed: an issuer has failed, or what it issued is refused; all other certificates are installed.
+        OptionError: A CSR differs from the task's options, or nothing was issued for a key that needs a certificate.
+        HostFailed: An issuer has failed, or its certificate is refused. All other certificates are installed.
     """
     host_states.require_in_service(task.vault, task.host)
     items = task.params["keys"]
@@ -105,6 +105,7 @@ def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.L
 
 
 def _check_seen(reply: HostReply[None, protocol.LookRow], count: int) -> list[protocol.LookRow]:
+    """Return the rows of the host's inspection, after checking their number and form."""
     with checked_form("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, _SEEN, "a row")
@@ -115,6 +116,7 @@ def _check_seen(reply: HostReply[None, protocol.LookRow], count: int) -> list[pr
 
 
 def _plan(task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.LookRow) -> Plan:
+    """Decide whether an item needs a new certificate, and name the certificate's path in any error."""
     try:
         plan = certificate_plans.make(item, inspection, task.check_mode, task.params["presume_requests"])
         if plan.asked and plan.before:
@@ -129,9 +131,13 @@ def _plan(task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspec
 
 
 def _check_displaced(task: ControllerTask[protocol.Options], item: protocol.KeyItem, other: Issued) -> list[str]:
-    """Somebody else's valid certificate of another key is replaced only if that key was this item's.
+    """Check that another key's valid certificate, which another tool installed, may be replaced.
 
-    Otherwise the path of the key or of the certificate is probably mistyped. Without a vault, nobody can tell.
+    The other key must have been at this item's key location; otherwise the path of the key or of the certificate is
+    probably mistyped. Where this cannot be checked, as without a vault, return a warning.
+
+    Raises:
+        KeyExists: The vault does not know the other key at this location.
     """
     description = (
         f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
@@ -146,6 +152,7 @@ def _check_displaced(task: ControllerTask[protocol.Options], item: protocol.KeyI
 
 
 def _needs_issuer(plan: Plan) -> bool:
+    """Return whether the item needs a new certificate from its issuer, because the task does not supply one."""
     return plan.is_missing and bool(plan.issuer) and not plan.item["issued"]
 
 
@@ -159,7 +166,7 @@ def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequ
 
 
 def _call_issuers(plans: Sequence[Plan], context: issuing.Surroundings) -> list[Plan]:
-    """The plans with the replies; each issuer gets all its CSRs at once."""
+    """Submit all CSRs of each issuer on the controller at once, and return the plans with the issuers' replies."""
     remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_tasks(plan.issuer)]
     replies_by_path: dict[str, issuing.Reply] = {}
     while remaining:
@@ -188,7 +195,11 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
 
 
 def _write(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> list[Plan]:
-    """The plans, with where the host keeps what was replaced or refused."""
+    """Have the host install the valid certificates and store the refused ones.
+
+    Returns:
+        The plans, with the paths at which the host keeps the replaced and the refused certificates.
+    """
     request = _build_write_request(plans)
     if not (request["write"] or request["remove"] or request["refused"]):
         return list(plans)
@@ -238,6 +249,7 @@ def _build_write_request(plans: Sequence[Plan]) -> protocol.WriteRequest:
 
 
 def _explain_note(note: protocol.RefusalNote | None) -> str:
+    """Return the part of a message that states where a refused certificate is kept, and how to order another."""
     if note is None:
         return ""
     serial = describe.make_printable(note["serial"])
@@ -247,7 +259,7 @@ def _explain_note(note: protocol.RefusalNote | None) -> str:
 
 
 def _describe_unissued(plans: Sequence[Plan]) -> list[_Failure]:
-    """Message and error class for each reason why an issuer returned no certificate."""
+    """Return one failure for each distinct reason why an issuer returned no certificate."""
     keys_by_reason: dict[tuple[str, str], list[str]] = {}
     for plan in plans:
         if plan.reply and plan.reply.error:
@@ -263,7 +275,7 @@ def _describe_unissued(plans: Sequence[Plan]) -> list[_Failure]:
 def _describe_refused(
     task: ControllerTask[protocol.Options], refused_plans: Sequence[Plan], has_new_refusal: bool
 ) -> _Failure:
-    """Message and error class of the refused certificates, if any; new refusals are also an event."""
+    """Return one failure for all refused certificates, and log an event in the vault if a refusal is new."""
     messages = [f"{plan.item['certificate']}: {plan.refusal}{_explain_note(plan.note)}" for plan in refused_plans]
     if has_new_refusal and task.vault is not None and not task.check_mode:
         refusals = []
@@ -283,6 +295,7 @@ def _describe_refused(
 def _make_result(
     task: ControllerTask[protocol.Options], plans: Sequence[Plan], issuer_warnings: Sequence[str]
 ) -> TaskResult:
+    """Return the task's result. Its ``waiting`` lists the CSRs for issuers that only separate tasks can reach."""
     batch_scope = "" if task.lockstep else task.host
     rows = []
     waiting: list[protocol.WaitingRow] = []

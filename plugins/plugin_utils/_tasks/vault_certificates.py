@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of vault_certificates."""
+"""The controller side of vault_certificates."""
 
 from __future__ import annotations
 
@@ -13,5 +13,5 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The task's result; its vault is a Server."""
+    """Have the CSRs signed by the PKI engine of a vault server. For this module, ``task.vault`` is a ``Server``."""
     return pki_engine.sign(task.vault, task.params, task.check_mode)

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Revokes certificates at the PKI engine of a vault server.
+"""Revoke certificates at the PKI engine of a vault server.
 
-A serial number alone never revokes anything. A certificate is the engine's own if the engine stores the same bytes, or
-if it stores nothing under that serial number (``no_store``) and one of its issuers has signed the certificate.
+A serial number alone never revokes anything. The engine counts as a certificate's issuer if it stores the same bytes,
+or if it stores nothing under that serial number (``no_store``) and one of its CAs has signed the certificate.
 """
 
 from __future__ import annotations
@@ -40,10 +40,10 @@ _NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of vault_revocation.
+    """Revoke the certificates that the PKI engine has issued, and return the outcome for each certificate.
 
     Raises:
-        OptionError: the mount is not a valid name.
+        OptionError: The mount is not a valid name.
     """
     server = task.vault
     mount = task.params["mount"]
@@ -65,6 +65,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _is_own(certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]) -> bool:
+    """Return whether the PKI engine issued the certificate. ``stored`` is its entry for that serial number, if any."""
     if stored:
         stored_der = revocation_outcomes.read_leaf(str(stored.get("certificate")))
         return stored_der == certificate.public_bytes(Encoding.DER)
@@ -72,11 +73,13 @@ def _is_own(certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer
 
 
 def _format_serial(serial: int) -> str:
+    """Format a serial number as the PKI engine expects it: hexadecimal bytes, separated by hyphens."""
     length = max(1, (serial.bit_length() + 7) // 8)
     return abs(serial).to_bytes(length, "big").hex("-")
 
 
 def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
+    """Return the public keys of all CAs of the PKI engine."""
     names = _read(server, "list", f"{mount}/issuers").get("keys") or []
     certificates = []
     for name in names:
@@ -90,7 +93,7 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
 
 
 def _read(server: Server, method: str, path: str) -> Mapping[str, Any]:
-    """Empty if the engine has nothing there. These paths need no policy."""
+    """Return the data at a path of the PKI engine, or an empty mapping if there is none. These paths need no policy."""
     response = server.request(method, path)
     data = response.body.get("data")
     if response.status == 404 and response.body.get("errors") == []:
@@ -103,6 +106,7 @@ def _read(server: Server, method: str, path: str) -> Mapping[str, Any]:
 
 
 def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcome:
+    """Have the PKI engine revoke one certificate. An expired certificate counts as already revoked."""
     pem = certificate.public_bytes(Encoding.PEM).decode()
     response = server.submit("post", f"{mount}/revoke", {"certificate": pem})
     if response.status == 403:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An ACME account: its key, its registration, and signed HTTP requests (RFC 8555 sections 6 and 7.3).
+"""Register an ACME account and sign HTTP requests with its key (RFC 8555 sections 6 and 7.3).
 
 The account key signs on the controller and is only read here; a key that is meant to decrypt is refused. No message
 quotes the key, its passphrase or the HMAC key of the external account binding.
@@ -47,16 +47,16 @@ _NONCE_ATTEMPTS = 30
 
 
 def encode(data: bytes) -> str:
-    """Base64url without padding."""
+    """Return the data as base64url without padding."""
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
 @contextlib.contextmanager
 def open_account(settings: AcmeSettings) -> Iterator[Account]:
-    """The account of the option ``acme``. The server is not contacted yet.
+    """Validate the option ``acme``, read the account key, and yield the account without contacting the server.
 
     Raises:
-        OptionError, HostError: the settings or the account key cannot be used.
+        OptionError, HostError: The settings or the account key cannot be used.
     """
     if josepy is None:
         raise OptionError(LIBRARY_MISSING)
@@ -69,7 +69,7 @@ def open_account(settings: AcmeSettings) -> Iterator[Account]:
 
 
 def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
-    """The JWK and its signature algorithm."""
+    """Read an ACME account key file, and return it as a JWK together with its JWS signature algorithm."""
     if is_token(path) or "pkcs11:" in path:
         raise OptionError("acme.account_key: keys on tokens are unsupported; name a key file on the controller")
     facts = key_files.read_facts(path, passphrase)
@@ -90,7 +90,7 @@ def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
 
 
 class Account:
-    """Signs HTTP requests to one server."""
+    """An account at one ACME server, which signs the HTTP requests to it."""
 
     def __init__(self, server: AcmeConnection, settings: AcmeSettings) -> None:
         self.server = server
@@ -101,11 +101,11 @@ class Account:
 
     @property
     def thumbprint(self) -> str:
-        """Of the public key (RFC 7638)."""
+        """The base64url JWK thumbprint of the account key (RFC 7638)."""
         return encode(self._key.thumbprint())
 
     def find(self) -> bool:
-        """Whether the server has an account for this key; if so, it signs from now on."""
+        """Look up the ACME account of the key, and return whether it exists. Later HTTP requests use its URL."""
         if self._url is None:
             response = self.post(self.server.directory.get("newAccount"), {"onlyReturnExisting": True})
             if response.error_type != "accountDoesNotExist":
@@ -113,7 +113,10 @@ class Account:
         return self._url is not None
 
     def register(self) -> None:
-        """Create the account unless it exists. An external account binding may be valid only once."""
+        """Create the ACME account unless it exists.
+
+        The look-up comes first, because an external account binding may be valid only once.
+        """
         if self.find():
             return
 
@@ -141,6 +144,7 @@ class Account:
         self._accept(response)
 
     def _accept(self, response: AcmeAnswer) -> None:
+        """Store the account URL from a newAccount response, or raise IssuerRefused."""
         if not response.ok or not response.headers.get("Location"):
             raise IssuerRefused(
                 f"{self.server.url} refuses the account ({response.problem}); check acme.account_key, acme.contact and "
@@ -149,7 +153,7 @@ class Account:
         self._url = response.headers["Location"]
 
     def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeAnswer:
-        """A signed HTTP request, with retries; without a payload it is a POST-as-GET."""
+        """Send a signed POST, retrying bad nonces and temporary failures. Without a payload, it is a POST-as-GET."""
         content = b"" if payload is None else json.dumps(payload).encode()
         for _attempt in range(_NONCE_ATTEMPTS):
             response = self.server.retry(lambda: self._post_once(url, content))
@@ -158,6 +162,7 @@ class Account:
         return response
 
     def _post_once(self, url: Any, content: bytes) -> AcmeAnswer:
+        """Sign and send one POST, after fetching a nonce if none is left from the last response."""
         if not self._nonce:
             response = self.server.send("HEAD", self.server.directory.get("newNonce"))
             self._keep_nonce(response)
@@ -174,5 +179,6 @@ class Account:
         return response
 
     def _keep_nonce(self, response: AcmeAnswer) -> None:
+        """Store the response's Replay-Nonce for the next POST, unless it is missing or malformed."""
         nonce = response.headers.get("Replay-Nonce", "")
         self._nonce = nonce if _BASE64URL.fullmatch(nonce) else ""

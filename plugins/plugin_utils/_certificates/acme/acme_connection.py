@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""HTTPS to an ACME server (RFC 8555), whose answers are untrusted.
+"""Send HTTPS requests to an ACME server (RFC 8555), whose responses are untrusted.
 
 - Every URL must be HTTPS, with a verified certificate. Redirects are not followed.
-- Answers are limited in size, and all waiting by one deadline. ``Retry-After`` is obeyed; if it is past the deadline,
+- Responses are limited in size, and all waiting by one deadline. ``Retry-After`` is obeyed; if it is past the deadline,
   the task fails at once.
 
 The client of the library ``acme`` is not used for this: it retries a bad nonce only once, ignores ``Retry-After`` in
@@ -61,12 +61,12 @@ class AcmeAnswer:
 
     @property
     def ok(self) -> bool:
-        """Whether the server did what was asked."""
+        """Whether the HTTP request succeeded."""
         return self.status in (200, 201, 204)
 
     @functools.cached_property
     def body(self) -> Mapping[str, Any]:
-        """The JSON object; empty if there is none."""
+        """The JSON object in the response, or an empty one if there is none."""
         try:
             value = json.loads(self.content)
         except (ValueError, RecursionError):
@@ -75,21 +75,21 @@ class AcmeAnswer:
 
     @property
     def error_type(self) -> str:
-        """Such as ``badNonce``."""
+        """The ACME error type without its URN prefix, such as ``badNonce``; empty on success."""
         if self.ok:
             return ""
         return str(self.body.get("type", "")).removeprefix("urn:ietf:params:acme:error:")
 
     @property
     def problem(self) -> str:
-        """For a message."""
+        """The HTTP status and the server's problem description, for an error message."""
         if not self.status:
             return "no connection"
         return f"HTTP {self.status} {describe_problem(self.body)}".strip()
 
     @property
     def retry_after(self) -> float | None:
-        """Seconds from now; None if the header is missing or malformed."""
+        """The seconds to wait according to ``Retry-After``, or None if the header is missing or malformed."""
         text = self.headers.get("Retry-After", "").strip()
         try:
             if text.isdigit():
@@ -103,7 +103,7 @@ class AcmeAnswer:
 
 
 def describe_problem(document: object) -> str:
-    """A problem document (RFC 7807) and its subproblems, as one printable line."""
+    """Describe a problem document (RFC 7807) and its subproblems in one printable line."""
     if not isinstance(document, Mapping):
         return ""
     problems = [document]
@@ -120,6 +120,7 @@ def describe_problem(document: object) -> str:
 
 
 def _is_https(url: object) -> bool:
+    """Return whether the value is a printable HTTPS URL with a host name and without credentials."""
     if not isinstance(url, str) or not url.isprintable():
         return False
     try:
@@ -130,7 +131,7 @@ def _is_https(url: object) -> bool:
 
 
 class AcmeConnection:
-    """One server, named by its directory URL."""
+    """A connection to one ACME server, which is identified by its directory URL."""
 
     def __init__(self, url: str, ca_cert: str | None, timeout: int) -> None:
         if not _HAS_REQUESTS:
@@ -151,16 +152,16 @@ class AcmeConnection:
         self._session.trust_env = bool(getproxies_environment()) and not is_loopback(urlsplit(url).hostname or "")
 
     def close(self) -> None:
-        """Disconnect."""
+        """Close the HTTP session."""
         self._session.close()
 
     def restart_timeout(self) -> None:
-        """Each certificate has the whole timeout."""
+        """Reset the deadline, so that the next certificate has the whole timeout."""
         self._deadline = time.monotonic() + self._timeout
 
     @functools.cached_property
     def directory(self) -> Mapping[str, Any]:
-        """RFC 8555 section 7.1.1."""
+        """The server's ACME directory object (RFC 8555 section 7.1.1), which is fetched on first use."""
         response = self.get(self.url)
         if not response.ok or "newOrder" not in response.body:
             raise IssuerUnavailable(
@@ -170,14 +171,14 @@ class AcmeConnection:
         return response.body
 
     def get(self, url: object) -> AcmeAnswer:
-        """An unauthenticated GET, with retries."""
+        """Send an unauthenticated GET, retrying temporary failures."""
         return self.retry(lambda: self.send("GET", url))
 
     def retry(self, attempt: Callable[[], AcmeAnswer]) -> AcmeAnswer:
-        """The first answer that is not a temporary failure.
+        """Repeat an HTTP request, and return the first response that is not a temporary failure.
 
         Raises:
-            IssuerUnavailable: there was none.
+            IssuerUnavailable: The retries or the timeout are used up.
         """
         delays = iter(_PAUSES)
         while True:
@@ -197,7 +198,7 @@ class AcmeConnection:
             self.wait(delay, f"an answer ({response.problem})")
 
     def wait(self, seconds: float, awaited: str) -> None:
-        """Sleep, or raise IssuerUnavailable if that would pass the deadline."""
+        """Sleep, or raise IssuerUnavailable if that would pass the deadline. ``awaited`` is for the error message."""
         if time.monotonic() + seconds > self._deadline:
             raise IssuerUnavailable(
                 f"{self.url}: timed out after at most {self._timeout} seconds while waiting for {awaited}; run again "
@@ -206,7 +207,7 @@ class AcmeConnection:
         time.sleep(seconds)
 
     def send(self, method: str, url: Any, jws: str | None = None) -> AcmeAnswer:
-        """One HTTP request."""
+        """Send one HTTPS request without retries. If the connection fails, the response has the status 0."""
         if not _is_https(url):
             raise FormatError(f"{self.url} named no HTTPS URL where ACME requires one; tell the CA's operator")
         options: dict[str, Any] = {
@@ -228,6 +229,7 @@ class AcmeConnection:
             return AcmeAnswer(0)
 
     def _read_content(self, response: Any) -> bytes:
+        """Read a response body within the size limit and the deadline."""
         content = bytearray()
         for part in response.iter_content(1024):
             content += part

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""ACME orders, from a CSR to its certificate (RFC 8555 sections 7.4, 7.5 and 8).
+"""Take an ACME order from a CSR to its certificate (RFC 8555 sections 7.4, 7.5 and 8).
 
-- A challenge is published only for a name of the CSR, and its token only if it is base64url. So the server chooses
-  neither a directory on the host nor a DNS name.
+- A challenge is published only for a name in the CSR, and only if its token is base64url. The server can therefore
+  choose neither a directory on the host nor a DNS name.
 - A key that may not sign is never submitted: an ACME server would issue a signing certificate for it.
-- Servers give the same pending order to all who ask for the same names. A certificate is returned only if it is for the
-  CSR's key; otherwise a new order is placed.
+- Servers give the same pending order to all clients that request the same names. A certificate is returned only if it
+  is for the CSR's key; otherwise a new order is created.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ _REMEDIES = {
 
 @dataclass(frozen=True)
 class Csr:
-    """A CSR that can be ordered; ``identifiers`` are pairs of type and value."""
+    """A CSR that is suitable for an ACME order; ``identifiers`` are pairs of type and value."""
 
     der: bytes
     key_id: str
@@ -75,14 +75,19 @@ class _PendingAuthorization:
 
 
 def choose_challenge(settings: AcmeSettings) -> str:
-    """The challenge type of the option ``acme``."""
+    """Return the challenge type that the option ``acme`` selects: ``http-01`` or ``dns-01``."""
     if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
         raise OptionError("acme.webroot, acme.dns_tasks: give exactly one of them")
     return "http-01" if settings["webroot"] else "dns-01"
 
 
 def read_csr(text: str, challenge_type: str) -> Csr:
-    """Raises OptionError or FormatError unless the challenge type ``kind`` can validate all of its names."""
+    """Parse a CSR for an ACME order.
+
+    Raises:
+        FormatError: The text is not a CSR.
+        OptionError: The key may not sign, or the challenge type cannot validate all names in the CSR.
+    """
     facts = certificate_reading.parse(text.encode(), "request")[0]
     if facts.key_usage is not None and "digitalSignature" not in facts.key_usage:
         raise OptionError("ACME issues only TLS certificates for signing keys; use another issuer for this key")
@@ -101,6 +106,7 @@ def read_csr(text: str, challenge_type: str) -> Csr:
 
 
 def _read_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, str]:
+    """Convert a subject alternative name to an ACME identifier, if the challenge type can validate it."""
     if isinstance(name, x509.IPAddress):
         if challenge_type != "http-01":
             raise OptionError(f"subject_alt_name: DNS-01 cannot validate {name.value}; use acme.webroot")
@@ -115,7 +121,11 @@ def _read_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, 
 def process_each(
     account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
 ) -> TaskResult:
-    """A module's result, with ``empty`` and an ``error`` as the row of each failure. An outage fails the rest."""
+    """Process each ACME order with its own timeout, and return a module result with one row per order.
+
+    The row of a failed order is ``empty_row`` with an ``error``. Once the server is unavailable, all remaining orders
+    fail with the same error.
+    """
     rows: list[_RowT] = []
     errors: list[KeyopsError] = []
     for item in items:
@@ -142,7 +152,11 @@ def process_each(
 
 
 def place(account: Account, csr: Csr, replaces: str | None = None) -> str:
-    """The URL of an order for the CSR's names."""
+    """Create an ACME order for the CSR's names, and return its URL.
+
+    Args:
+        replaces: The RFC 9773 identifier of the certificate that the new one replaces.
+    """
     directory = account.server.directory
     identifiers = [{"type": identifier_type, "value": value} for identifier_type, value in csr.identifiers]
 
@@ -157,7 +171,7 @@ def place(account: Account, csr: Csr, replaces: str | None = None) -> str:
 
 
 def list_challenges(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[Challenge]:
-    """What must be published for an order: ``name`` of the file or TXT record, and its ``value``."""
+    """Return the name and value of each HTTP-01 file or DNS-01 TXT record that must be published for an order."""
     challenges: list[Challenge] = []
     for pending in _list_pending(account, csr, order_url, challenge_type):
         token = pending.challenge.get("token")
@@ -174,7 +188,7 @@ def list_challenges(account: Account, csr: Csr, order_url: str, challenge_type: 
 
 
 def _list_pending(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[_PendingAuthorization]:
-    """URL, name and challenge of each authorization that is not valid yet."""
+    """Return the order's authorizations that are not valid yet. Raise FormatError for a name that was not ordered."""
     urls = _fetch_resource(account, order_url, "the order").get("authorizations")
     if not isinstance(urls, list) or len(urls) > len(csr.identifiers):
         raise FormatError("the order's authorizations do not match its names; tell the CA's operator")
@@ -196,6 +210,7 @@ def _list_pending(account: Account, csr: Csr, order_url: str, challenge_type: st
 
 
 def _find_challenge(authorization: Mapping[str, Any], name: str, challenge_type: str) -> Mapping[str, Any]:
+    """Return an ACME authorization's challenge of this type, or raise IssuerRefused."""
     offered = authorization.get("challenges")
     if isinstance(offered, list):
         for challenge in offered:
@@ -207,10 +222,10 @@ def _find_challenge(authorization: Mapping[str, Any], name: str, challenge_type:
 
 
 def validate(account: Account, csr: Csr, order_url: str, challenge_type: str) -> None:
-    """Have the published challenges validated.
+    """Ask the ACME server to validate an order's published challenges, and wait for the results.
 
     Raises:
-        IssuerRefused: one is invalid.
+        IssuerRefused: A challenge is invalid.
     """
     pending_authorizations = _list_pending(account, csr, order_url, challenge_type)
     for pending in pending_authorizations:
@@ -242,7 +257,7 @@ def _start_validation(account: Account, pending: _PendingAuthorization, challeng
 
 
 def finalize(account: Account, csr: Csr, order_url: str) -> str:
-    """The certificate and its chain, of an order whose authorizations are valid."""
+    """Finalize an ACME order whose authorizations are valid, and return the certificate and its chain as PEM."""
     while True:
         order = _poll(account, order_url, "pending", "the order to become ready")
         if order.get("status") == "ready":
@@ -265,6 +280,11 @@ def finalize(account: Account, csr: Csr, order_url: str) -> str:
 
 
 def _place_again(account: Account, csr: Csr, used_url: str) -> str:
+    """Replace an ACME order that was finalized for another key, and return the new order's URL.
+
+    Raises:
+        IssuerRefused: The server returns the same order, or one that needs new challenges.
+    """
     account.server.wait(_FIRST_PAUSE, "an order that no other key uses")
     url = place(account, csr)
     if url == used_url or _fetch_resource(account, url, "the order").get("status") == "pending":
@@ -273,7 +293,7 @@ def _place_again(account: Account, csr: Csr, used_url: str) -> str:
 
 
 def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
-    """The resource, once it has left this status."""
+    """Poll an ACME order or authorization until it no longer has this status, and return it."""
     delay = _FIRST_PAUSE
     while True:
         response = account.post(url)
@@ -292,6 +312,7 @@ def _fetch_resource(account: Account, url: str, description: str) -> Mapping[str
 
 
 def _require(response: AcmeAnswer, description: str) -> None:
+    """Raise IssuerRefused with this description unless the ACME request succeeded."""
     if not response.ok:
         raise IssuerRefused(
             f"the CA refuses {description} ({response.problem}); correct the reported problem, and run again"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The two steps of ACME issuance. The challenges are published between them."""
+"""Run the two steps of ACME issuance. The caller publishes the challenges between them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
 
 
 def place_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
-    """The result of acme_order; registers the account if it is new. If only some are placed, a failure has them."""
+    """Create an ACME order for each CSR, and return the result of acme_order with the challenges to publish.
+
+    The account is registered if it is new. If some orders fail, the failed result still contains the others.
+    """
     challenge_type = acme_ordering.choose_challenge(settings)
     empty_row: Row = {"request": None, "url": None, "challenges": []}
     with open_account(settings) as account:
@@ -36,7 +39,10 @@ def place_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode
 
 
 def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
-    """The result of acme_certificates. If only some are issued, a failure has them."""
+    """Have each ACME order validated and finalized, and return the result of acme_certificates.
+
+    If some orders fail, the failed result still contains the certificates of the others.
+    """
     challenge_type = acme_ordering.choose_challenge(settings)
     with open_account(settings) as account:
 

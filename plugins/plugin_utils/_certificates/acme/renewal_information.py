@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""ACME renewal information (RFC 9773): when the CA wants a certificate replaced.
+"""Read ACME renewal information (RFC 9773), in which a CA suggests when to replace a certificate.
 
-It can only make a certificate due earlier. If the server fails, a warning says so and the expiry date alone decides.
+It can only bring a renewal forward. If the server fails, there is a warning and the expiry date alone decides.
 A certificate is due from the start of the suggested window, because the time of the next run is unknown.
 """
 
@@ -35,24 +35,24 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Seconds. Every host of every run asks, and the answer is only advice.
+#: In seconds. It is short, because the server is queried for every host in every run, and its response is only advice.
 _TIMEOUT = 10
 _RFC_3339 = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)")
 
 
 class RenewalAdvice(TypedDict, total=False):
-    """What an ACME server reports of a certificate; empty if it reports nothing."""
+    """An ACME server's renewal information for a certificate; empty if the server reports none."""
 
     renewal_id: str | None
     renew_after: datetime.datetime
 
 
 class AdvisedRow(LookRow, RenewalAdvice):
-    """A key's row, with the advice on its certificate."""
+    """A key's inspection row, with the renewal information for its certificate."""
 
 
 def identify_certificate(certificate: x509.Certificate) -> str | None:
-    """Its identifier (section 4.1); None without an authority key identifier."""
+    """Return a certificate's RFC 9773 identifier (section 4.1), or None if it has no authority key identifier."""
     try:
         extension = certificate.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier)
     except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
@@ -67,7 +67,7 @@ def identify_certificate(certificate: x509.Certificate) -> str | None:
 
 
 def look_up(server: AcmeConnection, certificate: x509.Certificate) -> AcmeAnswer | None:
-    """What a server that offers renewal information says; None if it does not know the certificate."""
+    """Fetch a certificate's renewal information from a server that offers it. Return None for an unknown one."""
     identifier = identify_certificate(certificate)
     if identifier is None:
         return None
@@ -81,7 +81,7 @@ def look_up(server: AcmeConnection, certificate: x509.Certificate) -> AcmeAnswer
 def add_windows(
     rows: Sequence[LookRow], items: Sequence[KeyItem], now: datetime.datetime
 ) -> tuple[list[AdvisedRow], list[str]]:
-    """The rows of a rotation, with ``renewal_id`` and ``renew_after`` where they are known, and warnings."""
+    """Return copies of a rotation's rows with the renewal times that their ACME servers suggest, and warnings."""
     advised_rows: list[AdvisedRow] = [{**row} for row in rows]
     rows_by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
     for row, item in zip(advised_rows, items):
@@ -117,6 +117,7 @@ def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> 
 
 
 def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -> RenewalAdvice:
+    """Return the ACME server's renewal information for the certificate in a key's row, if there is any."""
     try:
         certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"] or ""))
     except (ValueError, x509.InvalidVersion) as error:
@@ -138,6 +139,7 @@ def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -
 
 
 def _read_window_start(response: AcmeAnswer) -> datetime.datetime:
+    """Return the start of the suggested renewal window, or raise FormatError if there is no valid window."""
     window = response.body.get("suggestedWindow")
     if response.ok and isinstance(window, Mapping):
         start = _read_time(window.get("start"))
@@ -148,6 +150,7 @@ def _read_window_start(response: AcmeAnswer) -> datetime.datetime:
 
 
 def _read_time(text: object) -> datetime.datetime | None:
+    """Parse an RFC 3339 timestamp to whole seconds in UTC, or return None if it is invalid."""
     match = _RFC_3339.fullmatch(str(text).upper())
     if match is None:
         return None
