@@ -18,7 +18,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING, Optional, Protocol
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
     USUAL,
@@ -34,6 +34,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.token_options import TokenWish
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 #: Options that only keys on tokens have, and those that only key files have; each with the values that ask for nothing.
 _OF_TOKENS: dict[str, list[object]] = {
@@ -71,7 +76,7 @@ class Wish:
     group: str | None
     destroy_unarchived: bool
     lost: str
-    token: Any = None
+    token: TokenWish | None = None
     certificate: str | None = None
     is_bundle: bool = False
     certificates: tuple[str, ...] = ()
@@ -80,6 +85,13 @@ class Wish:
     def new_algorithm(self) -> str:
         """The algorithm of a key that is made for this wish."""
         return self.algorithm or USUAL[self.usage]
+
+    @property
+    def token_spec(self) -> TokenWish:
+        """The token options, for code that handles only keys on tokens."""
+        if self.token is None:
+            raise AssertionError("only keys on tokens come here")
+        return self.token
 
 
 @dataclass(frozen=True)
@@ -100,7 +112,7 @@ class ExistingKey:
     encrypted: bool | None
     usage: str | None
     receipt: Receipt | None
-    token: Any = field(default=None, repr=False, compare=False)
+    token: Pair | None = field(default=None, repr=False, compare=False)
 
     @property
     def present_file(self) -> safe_files.ExistingFile:
@@ -108,6 +120,13 @@ class ExistingKey:
         if self.file is None:
             raise AssertionError("only keys in files come here")
         return self.file
+
+    @property
+    def token_pair(self) -> Pair:
+        """The key objects, for code that handles only keys on tokens."""
+        if self.token is None:
+            raise AssertionError("only keys on tokens come here")
+        return self.token
 
 
 @dataclass(frozen=True)
@@ -142,56 +161,82 @@ class Decision:
         return self.existing
 
 
+#: The decision that took effect, and the key that exists afterwards.
+AppliedDecision = tuple[Decision, Optional[ExistingKey]]
+
+
+class KeyStorage(Protocol):
+    """The operations that differ between key files and tokens; ``Files`` and ``Tokens`` document them."""
+
+    def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]: ...
+
+    def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]: ...
+
+    def adjusts(self, spec: Wish, existing: ExistingKey) -> bool: ...
+
+    def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]: ...
+
+    def check(self, decision: Decision) -> None: ...
+
+    def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None: ...
+
+    def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]: ...
+
+
 def read_wishes(items: Sequence[KeyItem]) -> list[Wish]:
     """The checked items of the option ``keys``.
 
     Raises:
         OptionError: an item is wrong, or two items name the same file.
     """
-    wishes: list[Wish] = []
-    seen: dict[object, int] = {}
-    for number, item in enumerate(items):
+    specs: list[Wish] = []
+    indexes: dict[object, int] = {}
+    for index, item in enumerate(items):
         try:
-            wish = _read_wish(item)
+            spec = _read_wish(item)
         except KeyopsError as error:
-            raise type(error)(f"keys[{number}].{error}") from error
-        place = _identify_place(wish)
-        if place in seen:
-            raise OptionError(f"keys[{number}].key: {wish.key} is also the key of keys[{seen[place]}]; name it once")
-        seen[place] = number
-        wishes.append(wish)
-    return wishes
+            raise type(error)(f"keys[{index}].{error}") from error
+
+        location = _identify_place(spec)
+        if location in indexes:
+            raise OptionError(
+                f"keys[{index}].key: {spec.key} is also the key of keys[{indexes[location]}]; name it once"
+            )
+        indexes[location] = index
+        specs.append(spec)
+    return specs
 
 
-def _identify_place(wish: Wish) -> object:
+def _identify_place(spec: Wish) -> object:
     """What two items may not share. Whether two names mean one token shows when it is open."""
-    if wish.token is not None:
-        named = wish.token.uri
-        return (named.module_path, named.token, named.serial, named.label or named.object_id)
-    folder, name = os.path.split(wish.path)
-    return os.path.join(os.path.realpath(folder), name)
+    if spec.token is not None:
+        uri = spec.token.uri
+        return (uri.module_path, uri.token, uri.serial, uri.label or uri.object_id)
+    directory, name = os.path.split(spec.path)
+    return os.path.join(os.path.realpath(directory), name)
 
 
 def _read_wish(item: KeyItem) -> Wish:
-    named = reference.parse(item["key"])
+    location = reference.parse(item["key"])
     if item["state"] == "present":
         if item["usage"] is None:
             raise OptionError("usage: is missing; a key with state: present needs it")
         check_new(item["algorithm"] or USUAL[item["usage"]], item["usage"])
-    for name, silent in (_OF_FILES if named.uri else _OF_TOKENS).items():
-        if item.get(name, silent[0]) not in silent:
-            kind = "a key file" if named.uri else "a key on a token"
-            raise OptionError(f"{name}: applies only to {kind}; leave it out")
+    if location.uri:
+        _refuse_options(item, _OF_FILES, "a key file")
+    else:
+        _refuse_options(item, _OF_TOKENS, "a key on a token")
     check_new_passphrase(item["passphrase"])
     if item["certificate"] and not os.path.isabs(item["certificate"]):
         raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")
+
     return Wish(
         key=item["key"],
-        path=named.path,
+        path=location.path,
         usage=item["usage"] or "",
         algorithm=item["algorithm"] or "",
         mode=None if item["mode"] is None else read_mode(item["mode"]),
-        token=_read_token_wish(item, named.uri) if named.uri else None,
+        token=_read_token_wish(item, location.uri) if location.uri else None,
         certificate=item["certificate"],
         is_bundle=key_bundles.is_wanted(item),
         certificates=tuple(item["certificates"]),
@@ -205,14 +250,21 @@ def _read_wish(item: KeyItem) -> Wish:
     )
 
 
-def _read_token_wish(item: KeyItem, uri: Any) -> Any:
+def _refuse_options(item: KeyItem, options: dict[str, list[object]], kind: str) -> None:
+    """Raise OptionError if the item sets an option that applies only to another kind of key."""
+    for name, neutral_values in options.items():
+        if item.get(name, neutral_values[0]) not in neutral_values:
+            raise OptionError(f"{name}: applies only to {kind}; leave it out")
+
+
+def _read_token_wish(item: KeyItem, uri: TokenUri) -> TokenWish:
     # Not at the top: keys in files need nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_options
 
     return token_options.read(item, uri)
 
 
-def decide(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool) -> Decision:
+def decide(spec: Wish, existing: ExistingKey | None, storage: KeyStorage, is_expected: bool) -> Decision:
     """What follows from the wish and the existing key; nothing is changed yet.
 
     Args:
@@ -222,57 +274,67 @@ def decide(wish: Wish, existing: ExistingKey | None, place: Any, belongs: bool) 
     Raises:
         KeyExists: there is another key, and ``regenerate`` does not allow to replace it.
     """
-    if wish.state == "absent":
-        return Decision(wish, existing, "remove" if existing else "none")
+    if spec.state == "absent":
+        return Decision(spec, existing, "remove" if existing else "none")
     if existing is None:
-        replaced = wish.lost == "replace" or wish.regenerate == "always"
-        return Decision(wish, None, "lose" if belongs and not replaced else "create")
-    different = list_differences(wish, existing)
-    unprotected = place.unprotected(wish, existing)
-    differing = "; ".join((*different, *unprotected))
-    if _is_replaced(wish.regenerate, different, unprotected):
-        return Decision(wish, existing, "replace")
-    if existing.usage == usage_attribute.CONFLICT and wish.regenerate == "fail":
+        may_replace_lost = spec.lost == "replace" or spec.regenerate == "always"
+        if is_expected and not may_replace_lost:
+            return Decision(spec, None, "lose")
+        return Decision(spec, None, "create")
+
+    key_differences = list_differences(spec, existing)
+    protection_differences = storage.unprotected(spec, existing)
+    if _is_replaced(spec.regenerate, key_differences, protection_differences):
+        return Decision(spec, existing, "replace")
+
+    differences = "; ".join(key_differences + protection_differences)
+    if existing.usage == usage_attribute.CONFLICT and spec.regenerate == "fail":
         raise KeyExists(
-            f"{wish.key}: the existing key is bound to several usages, but a key must have only one. Generate a "
+            f"{spec.key}: the existing key is bound to several usages, but a key must have only one. Generate a "
             "second key at another path (docs/reference/usage.md, Keys that sign and encrypt); regenerate: never "
             "keeps this one as it is"
         )
-    if differing and wish.regenerate == "fail":
+    if differences and spec.regenerate == "fail":
         raise KeyExists(
-            f"{wish.key}: the existing key does not match: {differing}. It is not overwritten. Change the options or "
+            f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. Change the options or "
             "the path; regenerate: never keeps it as it is, partial_idempotence and full_idempotence replace it"
         )
-    remarks = [f"the key was kept although it does not match: {differing}"] if differing else []
-    remarks += place.kept_open(wish, existing)
-    warning = f"{wish.key}: {'; '.join(remarks)}" if remarks else None
-    return Decision(wish, existing, "adjust" if place.adjusts(wish, existing) else "keep", warning)
+
+    warnings = []
+    if differences:
+        warnings.append(f"the key was kept although it does not match: {differences}")
+    warnings += storage.kept_open(spec, existing)
+    warning = f"{spec.key}: {'; '.join(warnings)}" if warnings else None
+    action = "adjust" if storage.adjusts(spec, existing) else "keep"
+    return Decision(spec, existing, action, warning)
 
 
-def _is_replaced(regenerate: str, different: Sequence[str], unprotected: Sequence[str]) -> bool:
+def _is_replaced(regenerate: str, key_differences: Sequence[str], protection_differences: Sequence[str]) -> bool:
     if regenerate == "partial_idempotence":
-        return bool(different)
+        return bool(key_differences)
     if regenerate == "full_idempotence":
-        return bool(different or unprotected)
+        return bool(key_differences or protection_differences)
     return regenerate == "always"
 
 
-def list_differences(wish: Wish, existing: ExistingKey) -> list[str]:
+def list_differences(spec: Wish, existing: ExistingKey) -> list[str]:
     """How the key itself differs from the wish: in algorithm or usage."""
-    different = []
-    if wish.algorithm and existing.facts.algorithm != wish.algorithm:
-        different.append(f"its algorithm is {existing.facts.algorithm}, not {wish.algorithm}")
+    differences = []
+    if spec.algorithm and existing.facts.algorithm != spec.algorithm:
+        differences.append(f"its algorithm is {existing.facts.algorithm}, not {spec.algorithm}")
     if existing.usage == usage_attribute.CONFLICT:
-        different.append("it is bound to several usages")
-    elif existing.usage is not None and existing.usage != wish.usage:
-        different.append(f"its usage is {existing.usage}, not {wish.usage}")
-    return different
+        differences.append("it is bound to several usages")
+    elif existing.usage is not None and existing.usage != spec.usage:
+        differences.append(f"its usage is {existing.usage}, not {spec.usage}")
+    return differences
 
 
 def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision]:
     """Return the decisions, with a ``removal`` for each one that destroys a key."""
     indexes = [index for index, decision in enumerate(decisions) if decision.action in ("replace", "remove")]
-    removals = key_removal.inspect([_make_candidate(decisions[index]) for index in indexes], state_dir)
+    candidates = [_make_candidate(decisions[index]) for index in indexes]
+    removals = key_removal.inspect(candidates, state_dir)
+
     result = list(decisions)
     for index, removal in zip(indexes, removals):
         result[index] = replace(result[index], removal=removal)
@@ -280,25 +342,26 @@ def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision
 
 
 def _make_candidate(decision: Decision) -> key_removal.Candidate:
-    wish = decision.wish
+    spec = decision.wish
     facts = decision.present_key.facts
-    certificates = list(wish.certificates)
+    certificates = list(spec.certificates)
     embedded = []
-    if wish.is_bundle:
+    if spec.is_bundle:
         # Not at the top: few keys share a file with their certificate.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 
-        embedded = certificate_files.read_own(wish.path, facts.key_id, wish.passphrase)
-    elif wish.certificate:
-        certificates.append(wish.certificate)
+        embedded = certificate_files.read_own(spec.path, facts.key_id, spec.passphrase)
+    elif spec.certificate:
+        certificates.append(spec.certificate)
+
     return key_removal.Candidate(
-        key=wish.key,
+        key=spec.key,
         facts=facts,
-        declared_usage=wish.usage or None,
-        paths=[] if wish.token else [wish.path],
+        declared_usage=spec.usage or None,
+        paths=[] if spec.token else [spec.path],
         certificates=certificates,
         embedded=embedded,
-        is_waived=wish.destroy_unarchived,
+        is_waived=spec.destroy_unarchived,
     )
 
 

@@ -60,33 +60,37 @@ class Outcome:
     after: dict[str, object]
 
 
-def report_done(decision: Decision, existing: ExistingKey | None) -> Outcome:
+def report_done(decision: Decision, current_key: ExistingKey | None) -> Outcome:
     """The outcome of what was done; ``existing`` is the key that exists now."""
-    return _make_outcome(decision, _describe_key(decision.existing if decision.action == "remove" else existing))
+    described_key = decision.existing if decision.action == "remove" else current_key
+    return _make_outcome(decision, _describe_key(described_key))
 
 
 def report_predicted(decision: Decision) -> Outcome:
     """The outcome that a run without check mode would have. A key that does not exist yet has no key ID."""
-    if decision.action not in ("create", "replace", "adjust"):
-        return _make_outcome(decision, _describe_key(decision.existing))
-    before = _describe_key(decision.existing)
-    return _make_outcome(decision, _predict_facts(decision, before))
+    facts = _describe_key(decision.existing)
+    if decision.action in ("create", "replace", "adjust"):
+        facts = _predict_facts(decision, facts)
+    return _make_outcome(decision, facts)
 
 
 def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription:
-    wish = decision.wish
+    spec = decision.wish
+    is_new = decision.action != "adjust"
     after = before.copy()
-    if decision.action != "adjust":
+    if is_new:
         after["key_id"] = None
         after["public_key"] = None
-        after["algorithm"] = wish.new_algorithm
-        after["usage"] = wish.usage
-    if wish.token is not None:
-        object_id = wish.token.uri.object_id
+        after["algorithm"] = spec.new_algorithm
+        after["usage"] = spec.usage
+
+    if spec.token is not None:
+        object_id = spec.token.uri.object_id
         after["object_id"] = object_id.hex() if object_id else None
         return after
-    if decision.action != "adjust":
-        after["encrypted"] = wish.passphrase is not None
+
+    if is_new:
+        after["encrypted"] = spec.passphrase is not None
     protection = _predict_protection(decision)
     after["mode"] = protection["mode"]
     after["owner"] = protection["owner"]
@@ -95,48 +99,49 @@ def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription
 
 
 def _predict_protection(decision: Decision) -> _Protection:
-    wish = decision.wish
+    spec = decision.wish
     file = decision.existing.file if decision.existing else None
     if file is None:
-        mode = wish.mode or NEW_MODE
+        mode = spec.mode or NEW_MODE
         owner = _name_user()
         group = identify_group()
     elif decision.action == "adjust":
-        mode = wish.mode or file.mode
+        mode = spec.mode or file.mode
         owner = file.owner
         group = file.group
     else:
-        protection = choose_next_protection(file, wish.mode, wish.owner, wish.group)
+        protection = choose_next_protection(file, spec.mode, spec.owner, spec.group)
         mode = protection["mode"]
         owner = file.owner if protection["owner"] else _name_user()
         group = file.group if protection["group"] else identify_group()
-    return {"mode": f"{mode:04o}", "owner": wish.owner or owner, "group": wish.group or group}
+    return {"mode": f"{mode:04o}", "owner": spec.owner or owner, "group": spec.group or group}
 
 
 def report_unchanged(decision: Decision) -> Row:
     """The row of a key when nothing was done yet."""
-    return _make_row(decision, _describe_key(decision.existing), "none" if decision.existing is None else "keep")
+    action = "none" if decision.existing is None else "keep"
+    return _make_row(decision, _describe_key(decision.existing), action)
 
 
 def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
     """The result of all keys."""
-    rows = [outcome.row for outcome in outcomes]
-    diff: list[Diff] = [
-        {
-            "before_header": outcome.row["key"],
-            "after_header": outcome.row["key"],
-            "before": outcome.before,
-            "after": outcome.after,
-        }
-        for outcome in outcomes
-        if outcome.row["changed"]
-    ]
-    return FlowResult(any(row["changed"] for row in rows), rows, diff=diff, warnings=warnings)
+    rows = []
+    diff = []
+    for outcome in outcomes:
+        rows.append(outcome.row)
+        if outcome.row["changed"]:
+            key = outcome.row["key"]
+            diff.append(Diff(before_header=key, after_header=key, before=outcome.before, after=outcome.after))
+    return FlowResult(bool(diff), rows, diff=diff, warnings=warnings)
 
 
 def _make_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
-    before = {} if decision.existing is None else _show(_describe_key(decision.existing))
-    after = {} if decision.action in ("remove", "none", "lose") else _show(facts)
+    before = {}
+    if decision.existing is not None:
+        before = _show(_describe_key(decision.existing))
+    after = {}
+    if decision.action not in ("remove", "none", "lose"):
+        after = _show(facts)
     return Outcome(_make_row(decision, facts, decision.action), before, after)
 
 
@@ -156,7 +161,7 @@ def _describe_key(existing: ExistingKey | None) -> KeyDescription:
     facts["public_key"] = pem.write("PUBLIC KEY", existing.facts.public_key).decode("ascii")
     facts["encrypted"] = existing.encrypted
     if existing.file is None:
-        facts["object_id"] = existing.token.private.object_id
+        facts["object_id"] = existing.token_pair.private.object_id
         return facts
     facts["mode"] = f"{existing.file.mode:04o}"
     facts["owner"] = existing.file.owner

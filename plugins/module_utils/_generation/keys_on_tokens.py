@@ -22,6 +22,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Sequence
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
@@ -35,7 +36,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_refusals
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import Decision, ExistingKey, Wish
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+    AppliedDecision,
+    Decision,
+    ExistingKey,
+    Wish,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
@@ -45,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     named,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
@@ -54,24 +61,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probed import read_findings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
 
-with contextlib.suppress(ImportError):  # whoever opens a token has loaded its library, and that says what is missing
+with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import PKCS11Error
 
 
 class Tokens:
     """The place of keys on tokens; a context in which the tokens are open."""
 
-    def __init__(self, wishes: Sequence[Wish], state_dir: str, only_looks: bool) -> None:
+    def __init__(self, specs: Sequence[Wish], state_dir: str, read_only: bool) -> None:
         """
         Args:
             wishes: all of this task that are on tokens.
             only_looks: change nothing: no lock, nothing taken away.
         """
         self._state_dir = state_dir
-        self._only_looks = only_looks
+        self._only_looks = read_only
         self._requests = KeptRequests(state_dir)
-        asked = [Asked(wish.key, wish.token.uri, wish.token.pin) for wish in wishes]
-        self._tokens = OpenTokens(asked, lock_folder(state_dir, only_looks), missing_ok=only_looks)
+        requested = [Asked(spec.key, spec.token_spec.uri, spec.token_spec.pin) for spec in specs]
+        self._tokens = OpenTokens(requested, lock_folder(state_dir, read_only), missing_ok=read_only)
         self._wrappers: dict[TokenFacts, Wrapper] = {}
         self._promises: dict[TokenFacts, list[probe.Finding]] = {}
         self.warnings: list[str] = []
@@ -85,10 +92,10 @@ class Tokens:
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._tokens)
             for token in self._tokens.all:
-                labels = [asked.uri.label or asked.uri.object_id for asked in token.asked]
-                twice = next((label for label in labels if labels.count(label) > 1), None)
-                if twice is not None:
-                    raise OptionError(f"keys: two items name the key {twice!r} on the same token; name it once")
+                labels = [key.uri.label or key.uri.object_id for key in token.asked]
+                for label in labels:
+                    if labels.count(label) > 1:
+                        raise OptionError(f"keys: two items name the key {label!r} on the same token; name it once")
             stack.pop_all()
         return self
 
@@ -96,7 +103,7 @@ class Tokens:
         """Close them."""
         self._tokens.__exit__(*raised)
 
-    def survey(self, wishes: Sequence[Wish]) -> list[ExistingKey | None]:
+    def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
         """The existing key for each wish, after what killed runs left is removed.
 
         Raises:
@@ -105,95 +112,103 @@ class Tokens:
         """
         for token in self._tokens.all:
             token.survey()
-            parts = self._set_aside_parts(token)
+            partial_keys = self._set_aside_parts(token)
             if not self._only_looks:
                 leftovers.remove_unwritten(token.session)
-                for part in parts:
-                    key_pairs.destroy_object(part)
+                for key in partial_keys:
+                    key_pairs.destroy_object(key)
                 self._heal(token)
-        return [self._find(wish) for wish in wishes]
+        return [self._find(spec) for spec in specs]
 
     def _set_aside_parts(self, token: OpenToken) -> list[TokenObject]:
         """Take parts of private keys under this task's labels out of what was found: nothing works with them."""
-        parts = [
-            part
-            for part in token.objects
-            if leftovers.is_part(part) and part.label in {key.uri.label for key in token.asked}
-        ]
-        token.objects = [part for part in token.objects if part not in parts]
-        self.warnings += [
-            f"the token {token.facts.label!r} has only a part of the private key {part.label!r} (ID "
-            f"{part.object_id}): a run was interrupted while writing it. It is unusable, and is removed; if it was "
-            "being recovered, remove the key that now has its label with private_key, which refuses if that is the "
-            "only copy of a decryption key, and run key_recovery again"
-            for part in parts
-        ]
-        return parts
+        labels = {key.uri.label for key in token.asked}
+        partial_keys = [item for item in token.objects if leftovers.is_part(item) and item.label in labels]
+        token.objects = [item for item in token.objects if item not in partial_keys]
+        for key in partial_keys:
+            self.warnings.append(
+                f"the token {token.facts.label!r} has only a part of the private key {key.label!r} (ID "
+                f"{key.object_id}): a run was interrupted while writing it. It is unusable, and is removed; if it was "
+                "being recovered, remove the key that now has its label with private_key, which refuses if that is the "
+                "only copy of a decryption key, and run key_recovery again"
+            )
+        return partial_keys
 
     def _heal(self, token: OpenToken) -> None:
         self.warnings += token.remove_leftovers()
-        private_ids = {token_object.object_id for token_object in token.objects if token_object.kind == "private_key"}
-        ids = {asked.uri.label: (asked.uri.object_id or b"").hex() for asked in token.asked if asked.uri.label}
-        gone = [
-            token_object
-            for token_object in token.objects
-            if token_object.label in ids and leftovers.is_orphan(token_object, private_ids, ids[token_object.label])
-        ]
-        gone += [half for label in ids for half in self._find_replaced(token, label)]
-        for token_object in gone:
-            key_pairs.destroy_object(token_object)
-        token.objects = [token_object for token_object in token.objects if token_object not in gone]
+        private_ids = {item.object_id for item in token.objects if item.kind == "private_key"}
+        ids_by_label = {}
+        for key in token.asked:
+            if key.uri.label:
+                ids_by_label[key.uri.label] = (key.uri.object_id or b"").hex()
+
+        obsolete = []
+        for item in token.objects:
+            if item.label in ids_by_label and leftovers.is_orphan(item, private_ids, ids_by_label[item.label]):
+                obsolete.append(item)
+        for label in ids_by_label:
+            obsolete += self._find_replaced(token, label)
+
+        for item in obsolete:
+            key_pairs.destroy_object(item)
+        token.objects = [item for item in token.objects if item not in obsolete]
 
     def _find_replaced(self, token: OpenToken, label: str) -> list[TokenObject]:
         """Both halves of a key whose replacement is on the token already; forgets what was not replaced after all."""
-        mine = token.private(label)
-        marked = [key for key in mine if key.key_id and os.path.lexists(self._mark(key.key_id))]
-        if len(mine) == len(marked):
+        keys = token.private(label)
+        marked = [key for key in keys if key.key_id and os.path.lexists(self._mark(key.key_id))]
+        if len(keys) == len(marked):
             for key in marked:
                 safe_files.remove(self._mark(str(key.key_id)))
             return []
+
+        replaced = []
         for key in marked:
             token_halves.require_own(key)
-        pairs = [token.pair(key) for key in marked]
-        return [half for pair in pairs for half in (pair.private, pair.public) if half is not None]
+            pair = token.pair(key)
+            replaced.append(pair.private)
+            if pair.public is not None:
+                replaced.append(pair.public)
+        return replaced
 
     def _mark(self, key_id: str) -> str:
         """A file that says: this key is being replaced, and may go once there is another one with its label."""
         return os.path.join(self._state_dir, "replaced", key_id)
 
-    def _find(self, wish: Wish) -> ExistingKey | None:
-        token = self._tokens.of(wish.key)
+    def _find(self, spec: Wish) -> ExistingKey | None:
+        token = self._tokens.of(spec.key)
         if token is None:
             return None
-        with named(wish.key):
+        with named(spec.key):
             try:
-                pair = token.key(wish.token.uri)
+                pair = token.key(spec.token_spec.uri)
             except KeyExists:
-                if wish.state == "absent":
-                    return None  # the label belongs to a key with another ID than the one that is to go
+                if spec.state == "absent":
+                    return None  # the key with this label has another ID than the key to remove
                 raise
             if pair is None:
                 return None
             token_halves.require_own(pair.private)
-            return self._describe(wish, pair)
+            return self._describe(spec, pair)
 
-    def _describe(self, wish: Wish, pair: Pair) -> ExistingKey:
+    def _describe(self, spec: Wish, pair: Pair) -> ExistingKey:
         facts = token_facts.facts_of(pair.private)
         receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
-        usage = facts.bound_usage or (receipt.usage if receipt else None)
-        if usage == "signature" and wish.usage and wish.usage not in NONSIGNING:
-            usage = wish.usage  # the attributes do not show which of the three signing usages it is
+        receipt_usage = receipt.usage if receipt else None
+        usage = facts.bound_usage or receipt_usage
+        if usage == "signature" and spec.usage and spec.usage not in NONSIGNING:
+            usage = spec.usage  # the attributes do not distinguish the three signing usages
         return ExistingKey(None, facts, None, usage, receipt, pair)
 
-    def unprotected(self, wish: Wish, existing: ExistingKey) -> list[str]:
+    def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]:
         """How the key's attributes are otherwise than they must be."""
-        return token_refusals.list_unprotected(wish, existing, self._open(wish))
+        return token_refusals.list_unprotected(spec, existing, self._open(spec))
 
-    def adjusts(self, wish: Wish, existing: ExistingKey) -> bool:
+    def adjusts(self, spec: Wish, existing: ExistingKey) -> bool:
         """Never: a key on a token cannot be changed."""
         return False
 
-    def kept_open(self, wish: Wish, existing: ExistingKey) -> list[str]:
+    def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]:
         """Nothing: a key on a token has no mode."""
         return []
 
@@ -207,18 +222,21 @@ class Tokens:
             HalvesDiffer, NotArchivedRefused: a key that is to go because it is archived is not shown to be that key.
         """
         token_refusals.require_archived_itself(decision)
-        wish = decision.wish
-        token = self._tokens.of(decision.wish.key)
-        if decision.action == "keep" and wish.token.request is not None and token is not None and token.copies:
-            self._warn_without_request(decision)
-        if token is None or decision.action not in ("create", "replace"):
+        spec = decision.wish
+        token = self._tokens.of(spec.key)
+        if token is None:
             return
-        with named(wish.key):
-            key_pairs.check_can_make(token.token, wish.new_algorithm)
-            token_refusals.check_id(token, wish.token.uri)
-            token_refusals.check_can_archive(token, wish)
-            if token.copies and wish.usage not in NONSIGNING:
-                self._check_promises(token, wish)
+
+        if decision.action == "keep" and spec.token_spec.request is not None and token.copies:
+            self._warn_without_request(decision)
+        if decision.action not in ("create", "replace"):
+            return
+        with named(spec.key):
+            key_pairs.check_can_make(token.token, spec.new_algorithm)
+            token_refusals.check_id(token, spec.token_spec.uri)
+            token_refusals.check_can_archive(token, spec)
+            if token.copies and spec.usage not in NONSIGNING:
+                self._check_promises(token, spec)
 
     def _warn_without_request(self, decision: Decision) -> None:
         if self._requests.read(decision.present_key.facts.key_id) is None:
@@ -227,87 +245,100 @@ class Tokens:
                 "Have its certificate issued from its public key, or replace the key"
             )
 
-    def _check_promises(self, token: OpenToken, wish: Wish) -> None:
+    def _check_promises(self, token: OpenToken, spec: Wish) -> None:
         if token.facts not in self._promises:
-            keep = not self._only_looks
-            findings = read_findings(token.session, token.library, token.facts, self._state_dir, keep)
+            store_findings = not self._only_looks
+            findings = read_findings(token.session, token.library, token.facts, self._state_dir, store_findings)
             self._promises[token.facts] = findings
-        broken = [
-            f"{finding.name} ({finding.detail})"
-            for finding in self._promises[token.facts]
-            if finding.outcome == probe.FAILS and finding.name not in wish.token.accept_findings
-        ]
-        if broken:
+
+        failures = []
+        for finding in self._promises[token.facts]:
+            if finding.outcome == probe.FAILS and finding.name not in spec.token_spec.accept_findings:
+                failures.append(f"{finding.name} ({finding.detail})")
+        if failures:
             raise UnsafeTokenRefused(
                 f"the token {token.facts.label!r} does not enforce the protections that a signing key requires: "
-                f"{'; '.join(broken)}. Put signing keys on another token, or accept these findings by name with "
+                f"{'; '.join(failures)}. Put signing keys on another token, or accept these findings by name with "
                 "accept_findings"
             )
 
-    def prove(self, wish: Wish, existing: ExistingKey) -> bytes | None:
+    def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None:
         """A signing key's statement that it signs (_statements/signing_proof.py), signed in the token."""
-        with named(wish.key):
-            return signing_proof.prove(
-                card.make_usable(existing.token.private, self._open(wish).pin), existing.facts.key_id
-            )
+        with named(spec.key):
+            private_key = card.make_usable(existing.token_pair.private, self._open(spec).pin)
+            return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def carry_out(
-        self, decisions: Sequence[Decision]
-    ) -> tuple[list[tuple[Decision, ExistingKey | None]], dict[str, str]]:
+    def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
         """Do what was decided; per key, the key that exists now, and the proofs of new signing keys.
 
         Raises:
             TokenError: a token refuses, or is full. Every key is whole, or does not exist.
             KeyExists: another host has made a key of the same label meanwhile.
         """
-        making = [decision for decision in decisions if decision.action in ("create", "replace")]
-        made: dict[Decision, ExistingKey] = {}
-        with contextlib.ExitStack() as unkept:
-            drafts = [(decision, self._make_draft(decision, unkept)) for decision in making]  # 4
+        generated: dict[Decision, ExistingKey] = {}
+        with contextlib.ExitStack() as cleanup:
+            drafts = []
+            for decision in decisions:
+                if decision.action in ("create", "replace"):
+                    draft = self._make_draft(decision, cleanup)  # 4
+                    drafts.append((decision, draft))
             self._keep_requests(drafts)  # 5
             try:
                 for decision, draft in drafts:
-                    made[decision] = self._put(decision, draft)  # 6
+                    generated[decision] = self._put(decision, draft)  # 6
             finally:
-                self._check_labels(made)  # 7
+                self._check_labels(generated)  # 7
+
+        applied: list[AppliedDecision] = []
         for decision in decisions:
             if decision.action == "remove":
                 self._remove(decision)
-        proofs = {}
-        for decision, existing in made.items():
-            proof = None if decision.wish.usage in NONSIGNING else self.prove(decision.wish, existing)
-            if proof is not None:
-                proofs[existing.facts.key_id] = canonical.encode(proof)
-        left = {decision: None if decision.action == "remove" else decision.existing for decision in decisions}
-        return [(decision, made.get(decision) or left[decision]) for decision in decisions], proofs
+                applied.append((decision, None))
+            else:
+                applied.append((decision, generated.get(decision, decision.existing)))
 
-    def _open(self, wish: Wish) -> OpenToken:
-        token = self._tokens.of(wish.key)
+        proofs = {}
+        for decision, key in generated.items():
+            if decision.wish.usage in NONSIGNING:
+                continue
+            proof = self.prove(decision.wish, key)
+            if proof is not None:
+                proofs[key.facts.key_id] = canonical.encode(proof)
+        return applied, proofs
+
+    def _open(self, spec: Wish) -> OpenToken:
+        token = self._tokens.of(spec.key)
         if token is None:
             raise AssertionError("nothing is carried out on a missing token")
         return token
 
-    def _make_draft(self, decision: Decision, unkept: contextlib.ExitStack) -> Draft:
+    def _make_draft(self, decision: Decision, cleanup: contextlib.ExitStack) -> Draft:
         """A new pair, which goes with ``unkept`` unless it is kept before."""
-        wish = decision.wish
-        token = self._open(decision.wish)
-        uri = wish.token.uri
-        nonsigning = wish.usage in NONSIGNING
-        extractable = nonsigning and wish.token.archive != "never" and token.copies
-        new = NewKey(
-            *(wish.new_algorithm, wish.usage, uri.label, uri.object_id),
-            *(extractable, wish.token.unwrap, wish.token.accept_findings, wish.token.sealed),
+        spec = decision.wish
+        options = spec.token_spec
+        token = self._open(spec)
+        new_key = NewKey(
+            algorithm=spec.new_algorithm,
+            usage=spec.usage,
+            label=cast(str, options.uri.label),  # check_id has refused a new key without a label
+            object_id=options.uri.object_id,
+            extractable=spec.usage in NONSIGNING and options.archive != "never" and token.copies,
+            unwraps=options.unwrap,
+            accepted=options.accept_findings,
+            sealed=options.sealed,
         )
-        with named(wish.key):
+
+        with named(spec.key):
             if token.has_fixed_labels:
-                draft: Draft = FinalDraft(token.session, new)
+                draft: Draft = FinalDraft(token.session, new_key)
             elif not token.copies:
-                draft = CardDraft(token.session, new)
+                draft = CardDraft(token.session, new_key)
             else:
-                draft = Draft(token.session, new, signs=wish.token.request is not None)
-            unkept.callback(_take_away, draft)
-            if wish.token.archive == "required":
-                self._choose_wrapper(token).wrap(draft.private, repr(uri.label))
+                draft = Draft(token.session, new_key, signs=options.request is not None)
+            cleanup.callback(_take_away, draft)
+            if options.archive == "required":
+                # A trial, which fails if the key could not be archived.
+                self._choose_wrapper(token).wrap(draft.private, repr(options.uri.label))
         return draft
 
     def _choose_wrapper(self, token: OpenToken) -> Wrapper:
@@ -316,21 +347,22 @@ class Tokens:
         return self._wrappers[token.facts]
 
     def _keep_requests(self, drafts: Sequence[tuple[Decision, Draft]]) -> None:
-        signed = {}
+        csrs = {}
         for decision, draft in drafts:
             if draft.signs:
+                csr_options = cast(RequestOptions, decision.wish.token_spec.request)  # only then does a draft sign
                 with named(decision.wish.key):
-                    signed[draft.key_id] = self._requests.sign(decision.wish.token.request, draft)
-        self._requests.keep(signed)
+                    csrs[draft.key_id] = self._requests.sign(csr_options, draft)
+        self._requests.keep(csrs)
 
     def _put(self, decision: Decision, draft: Draft) -> ExistingKey:
         old = decision.existing
         with named(decision.wish.key):
             if old is not None:
-                mark = self._mark(old.facts.key_id)
-                for folder in (self._state_dir, os.path.dirname(mark)):
-                    safe_files.make_private_folder(folder)
-                safe_files.replace(safe_files.NewFile(mark, b""))
+                marker_path = self._mark(old.facts.key_id)
+                safe_files.make_private_folder(self._state_dir)
+                safe_files.make_private_folder(os.path.dirname(marker_path))
+                safe_files.replace(safe_files.NewFile(marker_path, b""))
             pair = draft.keep()
             if old is not None:
                 self._remove(decision)
@@ -339,38 +371,40 @@ class Tokens:
 
     def _remove(self, decision: Decision) -> None:
         with named(decision.wish.key):
-            key_removal.destroy_on_token(
-                decision.present_permit, decision.present_key.facts, decision.present_key.token
-            )
-        self._requests.forget(decision.present_key.facts.key_id)
+            permit = decision.present_permit
+            old = decision.present_key
+            key_removal.destroy_on_token(permit, old.facts, old.token_pair)
+        self._requests.forget(old.facts.key_id)
 
-    def _check_labels(self, made: dict[Decision, ExistingKey]) -> None:
+    def _check_labels(self, generated: dict[Decision, ExistingKey]) -> None:
         """Destroy every new key whose label another host has used meanwhile, and raise KeyExists."""
-        doubled = []
+        conflicts = []
         for token in self._tokens.all:
-            mine = {
-                decision.wish.token.uri.label: (decision.wish, existing.token)
-                for decision, existing in made.items()
-                if self._tokens.of(decision.wish.key) is token
-            }
+            new_pairs = {}
+            for decision, key in generated.items():
+                spec = decision.wish
+                if self._tokens.of(spec.key) is token:
+                    new_pairs[cast(str, spec.token_spec.uri.label)] = (spec, key.token_pair)
+
             try:
-                same = [other.label for other in token_refusals.list_others(token, mine)]
+                other_keys = token_refusals.list_others(token, new_pairs)
             except TokenError:
-                # Not known whether another host has made the same: then it was not this one.
-                for dummy, pair in mine.values():
+                # Another host may have used the same labels, so this host withdraws its keys.
+                for _spec, pair in new_pairs.values():
                     key_pairs.destroy(pair)
                 raise
-            for label in same:
-                wish, pair = mine.pop(label)
+            for other in other_keys:
+                spec, pair = new_pairs.pop(other.label)
                 key_pairs.destroy(pair)
-                doubled.append(wish.key)
-        if doubled:
+                conflicts.append(spec.key)
+
+        if conflicts:
             raise KeyExists(
-                f"{', '.join(doubled)}: another host has generated keys with these labels meanwhile, so the keys "
+                f"{', '.join(conflicts)}: another host has generated keys with these labels meanwhile, so the keys "
                 "generated here were destroyed; run again"
             )
 
 
 def _take_away(draft: Draft) -> None:
-    with contextlib.suppress(PKCS11Error):  # what a token cannot even destroy is taken away by the next run
+    with contextlib.suppress(PKCS11Error):  # the next run removes what the token cannot destroy now
         draft.discard()

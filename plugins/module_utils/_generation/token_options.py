@@ -53,21 +53,27 @@ def read(item: KeyItem, uri: TokenUri) -> TokenWish:
         raise OptionError(
             f"archive: a key of the usage {usage} is a signing key, which is never archived; leave it out"
         )
+
     unwrap = bool(item.get("unwrap"))
     if unwrap and usage not in (None, "key_transport"):
         raise OptionError(f"unwrap: a key of the usage {usage} cannot unwrap keys; only key_transport can")
+
     accepted = tuple(item.get("accept_findings") or ())
-    unknown = [name for name in accepted if name not in probe.NAMES]
-    if unknown:
-        known = ", ".join(probe.NAMES)
-        raise OptionError(f"accept_findings: {unknown[0]!r} is not a check of the probe; the checks are {known}")
-    request = item.get("request")
-    if request is not None and item["state"] == "present":
+    for name in accepted:
+        if name not in probe.NAMES:
+            known = ", ".join(probe.NAMES)
+            raise OptionError(f"accept_findings: {name!r} is not a check of the probe; the checks are {known}")
+
+    csr_options = item.get("request")
+    if csr_options is not None and item["state"] == "present":
         usage = cast(str, usage)  # key_plan.py has checked that a present key has one
-        check_request(request, usage, item["algorithm"] or USUAL[usage])
+        check_request(csr_options, usage, item["algorithm"] or USUAL[usage])
+
     sealed = item.get("sealed", True)
     if not sealed and usage in NONSIGNING:
         raise OptionError(
             f"sealed: a key of the usage {usage} could be given another usage before it is archived; leave it out"
         )
-    return TokenWish(uri, session.choose_pin(item.get("pin"), uri), archive, unwrap, request, accepted, sealed)
+
+    pin = session.choose_pin(item.get("pin"), uri)
+    return TokenWish(uri, pin, archive, unwrap, csr_options, accepted, sealed)

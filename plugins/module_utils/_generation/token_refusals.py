@@ -35,22 +35,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 _LOOKS = 5
 
 
-def list_unprotected(wish: Wish, existing: ExistingKey, token: OpenToken) -> list[str]:
+def list_unprotected(spec: Wish, existing: ExistingKey, token: OpenToken) -> list[str]:
     """How the key's attributes are otherwise than they must be.
 
     What a card's own tool has made to decrypt may unwrap as well; no card wraps anything.
     """
-    extractable = {"required": True, "never": False}.get(wish.token.archive)
-    if extractable and existing.receipt is not None:
-        extractable = None  # it is archived, and one that was recovered stays inside
-    # One that was recovered only decrypts.
-    unwraps = None if not token.copies or (wish.token.unwrap and existing.receipt is not None) else wish.token.unwrap
-    attributes = existing.token.private.attributes
-    if token.facts.manufacturer == "piv_II" and wish.usage not in NONSIGNING:
+    options = spec.token_spec
+    is_archived = existing.receipt is not None
+
+    # In both requirements, None accepts either value.
+    extractable = None
+    if options.archive == "never":
+        extractable = False
+    elif options.archive == "required" and not is_archived:  # a recovered key is not extractable
+        extractable = True
+
+    unwraps: bool | None = options.unwrap
+    if not token.copies:
+        unwraps = None  # a card's own tool may let a decryption key unwrap; no card wraps anything
+    elif options.unwrap and is_archived:
+        unwraps = None  # a recovered key only decrypts
+
+    attributes = existing.token_pair.private.attributes
+    if token.facts.manufacturer == "piv_II" and spec.usage not in NONSIGNING:
         # OpenSC adds DECRYPT to a PIV card's RSA signing keys. SIGN is still required, so the key is never archived.
         attributes = {**attributes, "decrypt": False}
-    faults = templates.find_faults(attributes, wish.usage, extractable, unwraps, wish.token.sealed)
-    if extractable and "EXTRACTABLE is false" in faults:
+
+    faults = templates.find_faults(attributes, spec.usage, extractable, unwraps, options.sealed)
+    if extractable and attributes.get("extractable") is False:
         faults.append(
             "so it cannot be archived from there, and this host has no archive receipt for it. If the vault has it, "
             "give archive: possible; if not, replacing this key loses the data encrypted to it"
@@ -60,13 +72,12 @@ def list_unprotected(wish: Wish, existing: ExistingKey, token: OpenToken) -> lis
 
 def require_archived_itself(decision: Decision) -> None:
     """Archives are confirmed by key ID, which comes from the public half: the private half must be that key."""
-    wish = decision.wish
     if not relies_on_archive(decision):
         return
     key = decision.present_key
-    with named(wish.key):
+    with named(decision.wish.key):
         try:
-            token_halves.prove(key.token.private)
+            token_halves.prove(key.token_pair.private)
         except TokenError as error:
             raise NotArchivedRefused(
                 f"the token cannot prove that this is the key {key.facts.key_id[:16]}..., so it may be unarchived, "
@@ -75,9 +86,9 @@ def require_archived_itself(decision: Decision) -> None:
             ) from error
 
 
-def check_can_archive(token: OpenToken, wish: Wish) -> None:
+def check_can_archive(token: OpenToken, spec: Wish) -> None:
     """Raise NotWrappable for a key that is to be archived, on a card: it gives no key out, and would keep the trial."""
-    if wish.token.archive == "required" and not token.copies:
+    if spec.token_spec.archive == "required" and not token.copies:
         raise NotWrappable(
             f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "
             "archived. Generate the key in a file, archive it, and import it into the card with key_export; or give "
@@ -109,25 +120,25 @@ def check_id(token: OpenToken, uri: TokenUri) -> None:
 
 def _list_private_keys(token: OpenToken) -> list[TokenObject]:
     """Names and IDs of the token's private keys, although another host may destroy some of them meanwhile."""
-    for left in reversed(range(_LOOKS)):
+    for attempts_left in reversed(range(_LOOKS)):
         try:
             with libraries.token_errors(f"reading the objects of the token {token.facts.label!r}"):
                 return objects.names(token.session, "private_key")
         except TokenError:
-            if not left:
+            if not attempts_left:
                 raise
         time.sleep(0.1)
-    raise AssertionError("the last look ends or raises")
+    raise AssertionError("the last attempt returns or raises")
 
 
-def list_others(token: OpenToken, mine: Mapping[str, tuple[Wish, Pair]]) -> list[TokenObject]:
+def list_others(token: OpenToken, new_pairs: Mapping[str, tuple[Wish, Pair]]) -> list[TokenObject]:
     """For each label of new pairs, one private key of this label that is another one."""
-    if not mine:
+    if not new_pairs:
         return []
-    private_keys = _list_private_keys(token)
-    doubled = {
-        key.label: key
-        for key in private_keys
-        if key.label in mine and key.object_id != mine[key.label][1].private.object_id
-    }
-    return list(doubled.values())
+    conflicts = {}
+    for key in _list_private_keys(token):
+        if key.label in new_pairs:
+            _spec, pair = new_pairs[key.label]
+            if key.object_id != pair.private.object_id:
+                conflicts[key.label] = key
+    return list(conflicts.values())

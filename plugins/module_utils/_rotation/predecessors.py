@@ -19,8 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, PredecessorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, rotation_notes
 
 HOW_TO_REMOVE = (
     "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"
@@ -29,51 +28,58 @@ HOW_TO_REMOVE = (
 
 def make_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
     """One per predecessor; ``replaced`` is None, and a warning says so, where no rotation on this host noted it."""
-    noted = rotation_notes.read(state_dir, path)
-    for old, stem in names.list_olds(item):
-        facts = _read_facts(old, item["passphrase"])
-        if facts is None or old != names.old_of(stem, facts.key_id):
-            warnings.append(f"{old}: it is named like an old key of {path}, but {_describe(facts)}; it is left alone")
-            continue
-        if facts.key_id not in noted:
+    replacement_times = rotation_notes.read(state_dir, path)
+    for old_path, base_path in rotation_files.list_olds(item):
+        facts = _read_facts(old_path, item["passphrase"])
+        if facts is None or old_path != rotation_files.old_of(base_path, facts.key_id):
             warnings.append(
-                f"{old}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
+                f"{old_path}: it is named like an old key of {path}, but {_describe(facts)}; it is left alone"
+            )
+            continue
+
+        if facts.key_id not in replacement_times:
+            warnings.append(
+                f"{old_path}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
         yield {
-            "key": old,
+            "key": old_path,
             "key_id": facts.key_id,
-            "replaced": noted.get(facts.key_id),
-            "signs": inspect_removal(facts, old, item, state_dir).reason is None,
+            "replaced": replacement_times.get(facts.key_id),
+            "signs": inspect_removal(facts, old_path, item, state_dir).reason is None,
             "archived": read_sealed_key(facts, state_dir),
-            "modified": names.read_modified(old),
+            "modified": rotation_files.read_modified(old_path),
         }
 
 
-def inspect_removal(facts: KeyFacts, key: str, item: KeyItem, state_dir: str) -> key_removal.Removal:
+def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir: str) -> key_removal.Removal:
     """Evaluate the removal of a replaced key.
 
     Args:
         key: its key reference now.
         item: the options of the key that replaces it.
     """
-    certificates = names.list_old_public_files(item, facts.key_id)
-    paths = [key, item["key"]]
-    if reference.is_token(key):
+    certificates = rotation_files.list_old_public_files(item, facts.key_id)
+    if reference.is_token(key_location):
         # On a token, an old signing key may be destroyed at the switch, before its certificate gets another name.
         certificates += [path for path in (item["certificate"], item["request"]) if path]
         paths = []
-    candidate = key_removal.Candidate(key, facts, item["usage"], paths, certificates)
+    else:
+        paths = [key_location, item["key"]]
+
+    candidate = key_removal.Candidate(key_location, facts, item["usage"], paths, certificates)
     try:
         return key_removal.inspect([candidate], state_dir)[0]
-    except StateError as error:  # a damaged receipt is a receipt
-        return key_removal.Removal(key, facts.key_id, str(error), None, is_signing_key=False, is_waived=False)
+    except StateError as error:  # even a damaged receipt shows that the key was archived
+        return key_removal.Removal(key_location, facts.key_id, str(error), None, is_signing_key=False, is_waived=False)
 
 
 def read_sealed_key(facts: KeyFacts | None, state_dir: str) -> str | None:
     """What this host's receipt of the key names, so that nobody else's record is taken for this host's."""
+    if facts is None:
+        return None
     try:
-        receipt = _receipts.read_receipt(state_dir, facts.key_id) if facts else None
-    except StateError:  # names nothing; what needs a receipt (a removal, a switch) reads it again and says so
+        receipt = _receipts.read_receipt(state_dir, facts.key_id)
+    except StateError:  # a removal or a switch that needs the receipt reads it again, and reports the damage
         return None
     return receipt.sealed_key if receipt else None
 
@@ -87,4 +93,6 @@ def _read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
 
 
 def _describe(facts: KeyFacts | None) -> str:
-    return f"holds another key ({facts.key_id[:16]}...)" if facts else "no key can be read from it"
+    if facts is None:
+        return "no key can be read from it"
+    return f"holds another key ({facts.key_id[:16]}...)"

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     KeyItem,
     NextCertificate,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
 #: A block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
 _PLAIN = re.compile(
@@ -47,7 +47,7 @@ class SwitchItem(KeyItem, total=False):
 
 def locate_next(item: KeyItem) -> str:
     """Where the successor's certificate is expected."""
-    return names.next_of(names.aside(item, "certificate"))
+    return rotation_files.next_of(rotation_files.aside(item, "certificate"))
 
 
 def find_problem(item: KeyItem) -> str | None:
@@ -55,13 +55,14 @@ def find_problem(item: KeyItem) -> str | None:
     if not item["certificate"]:
         return None
     path = locate_next(item)
-    found = certificate_files.read(path)
-    if found is None:
+    certificate_file = certificate_files.read(path)
+    if certificate_file is None:
         return f"{path}: there is no certificate"
+
     verdict = cast(SwitchItem, item).get("verdict")
     if verdict is None:
         return None
-    if verdict.get("digest") != found.digest:
+    if verdict.get("digest") != certificate_file.digest:
         return f"{path}: the file changed after it was validated; run again"
     return verdict.get("problem")
 
@@ -69,21 +70,26 @@ def find_problem(item: KeyItem) -> str | None:
 def describe_next(item: KeyItem, key_id: str) -> NextCertificate:
     """The successor's certificate and CSR, for the controller."""
     path = locate_next(item)
-    reply = certificate_files.read_reply(path)
-    if reply is None:
+    ca_reply = certificate_files.read_reply(path)
+    if ca_reply is None:
         problem = f"{path}: there is no certificate"
         return NextCertificate(certificate="", digest="", request="", unused="", problem=problem)
-    found = reply.keep_path(key_id)
-    request = certificate_files.read(names.next_of(names.aside(item, "request"))) if item["request"] else None
-    problem = found.problem
-    if not problem and not _is_plain(found) and pem.names_private_key(found.file.content):
+    chain = ca_reply.keep_path(key_id)
+
+    csr_file = None
+    if item["request"]:
+        csr_path = rotation_files.next_of(rotation_files.aside(item, "request"))
+        csr_file = certificate_files.read(csr_path)
+
+    problem = chain.problem
+    if not problem and not _is_plain(chain) and pem.names_private_key(chain.file.content):
         problem = f"{path}: it needs reordering or conversion, which is not done because it also holds a private key"
     return {
-        "certificate": found.text,
-        "request": request.text if request else "",
-        "digest": found.digest,
+        "certificate": chain.text,
+        "request": csr_file.text if csr_file else "",
+        "digest": chain.digest,
         "problem": problem,
-        "unused": ca_replies.name_unused(reply.parts, found.parts),
+        "unused": ca_replies.name_unused(ca_reply.parts, chain.parts),
     }
 
 
@@ -91,16 +97,23 @@ def convert_next(item: KeyItem, key_id: str) -> None:
     """Rewrite the successor's certificate as PEM with its chain, or as DER if the one in use is DER."""
     if not item["certificate"]:
         return
-    reply = certificate_files.read_reply(locate_next(item))
-    if reply is None:
+    path = locate_next(item)
+    ca_reply = certificate_files.read_reply(path)
+    if ca_reply is None:
         return
-    found = reply.keep_path(key_id)
-    wants_der = _is_der(certificate_files.read(item["certificate"]))
-    if _is_der(found) if wants_der else _is_plain(found):
-        return
-    content = found.parts[0].der if wants_der else found.text.encode()
-    protection = safe_files.choose_next_protection(found.file, None, None, None)
-    safe_files.replace(safe_files.NewFile(locate_next(item), content, **protection))
+    chain = ca_reply.keep_path(key_id)
+
+    if _is_der(certificate_files.read(item["certificate"])):
+        if _is_der(chain):
+            return
+        content = chain.parts[0].der
+    else:
+        if _is_plain(chain):
+            return
+        content = chain.text.encode()
+
+    protection = safe_files.choose_next_protection(chain.file, None, None, None)
+    safe_files.replace(safe_files.NewFile(path, content, **protection))
 
 
 def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
@@ -108,44 +121,54 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
 
     For an ACME issuer, ``leaf`` is its DER in hexadecimal.
     """
-    found = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
-    if found is None or not found.certificates or found.certificates[0].key_id != key_id:
+    current = _read_current(item)
+    if current is None or not current.certificates or current.certificates[0].key_id != key_id:
         return CurrentCertificate(not_before=None, not_after=None, issuer_id=None, leaf=None)
-    shown = describe.describe_certificate(found.certificates[0])
-    note = installed_certificates.read_note(state_dir, found)
-    leaf = found.certificates[0].der.hex() if item["acme"] else None
+
+    leaf = current.certificates[0]
+    description = describe.describe_certificate(leaf)
+    issuer_note = installed_certificates.read_note(state_dir, current)
     return CurrentCertificate(
-        not_before=shown["not_before"],
-        not_after=shown["not_after"],
-        issuer_id=note.issuer_id if note else None,
-        leaf=leaf,
+        not_before=description["not_before"],
+        not_after=description["not_after"],
+        issuer_id=issuer_note.issuer_id if issuer_note else None,
+        leaf=leaf.der.hex() if item["acme"] else None,
     )
+
+
+def _read_current(item: KeyItem) -> CertificateFile | None:
+    """Return the certificate file that is in use, or None if there is none."""
+    if not item["certificate"]:
+        return None
+    return certificate_files.read(item["certificate"], item["passphrase"])
 
 
 def bundle_next(item: KeyItem, old_key_id: str) -> None:
     """Rewrite the successor as a file like the one in use, with its certificate; keep the old certificate as PEM."""
-    path = names.next_of(names.aside(item, "key"))
+    next_key_path = rotation_files.next_of(rotation_files.aside(item, "key"))
     passphrase = item["passphrase"]
-    old = certificate_files.read(item["key"], passphrase)
-    new = certificate_files.read(locate_next(item))
-    key = safe_files.read_existing(path)
-    if old is None or new is None or key is None:
+    old_bundle = certificate_files.read(item["key"], passphrase)
+    new_chain = certificate_files.read(locate_next(item))
+    new_key = safe_files.read_existing(next_key_path)
+    if old_bundle is None or new_chain is None or new_key is None:
         raise FileError(f"{item['key']}: another process has removed a file of its rotation; run again")
+
     with path_in_errors(item["key"]):
-        content = key_bundles.compose(
-            old.file.content, key.content, [each.der for each in new.certificates], passphrase
-        )
-    if old.certificates:
-        kept = names.old_of(names.aside(item, "certificate"), old_key_id)
-        safe_files.replace(safe_files.NewFile(kept, old.text.encode(), 0o644))
-    safe_files.replace_all([safe_files.NewFile(path, content)], [key])
+        certificates = [certificate.der for certificate in new_chain.certificates]
+        content = key_bundles.compose(old_bundle.file.content, new_key.content, certificates, passphrase)
+    if old_bundle.certificates:
+        old_certificate_path = rotation_files.old_of(rotation_files.aside(item, "certificate"), old_key_id)
+        safe_files.replace(safe_files.NewFile(old_certificate_path, old_bundle.text.encode(), 0o644))
+    safe_files.replace_all([safe_files.NewFile(next_key_path, content)], [new_key])
 
 
 def warn_of_dropped_names(item: KeyItem) -> list[str]:
     """A warning if the successor's certificate lacks a subject alternative name of the one in use."""
-    old = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
-    new = certificate_files.read(locate_next(item)) if old else None
-    if not (old and old.certificates and new and new.certificates):
+    old = _read_current(item)
+    if old is None:
+        return []
+    new = certificate_files.read(locate_next(item))
+    if new is None or not old.certificates or not new.certificates:
         return []
     # Not at the top: most runs switch nothing.
     from cryptography import x509
@@ -153,26 +176,35 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import alternatives_of
 
     try:
-        before, after = (
-            set(alternatives_of(x509.load_der_x509_certificate(each.certificates[0].der))) for each in (old, new)
-        )
+        old_names = set(alternatives_of(x509.load_der_x509_certificate(old.certificates[0].der)))
+        new_names = set(alternatives_of(x509.load_der_x509_certificate(new.certificates[0].der)))
     except (ValueError, FormatError, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return [f"{item['certificate']}: its names cannot be compared with those of its successor"]
-    dropped = describe.make_printable(", ".join(sorted(before - after)))
-    return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"] if dropped else []
+
+    dropped = describe.make_printable(", ".join(sorted(old_names - new_names)))
+    if not dropped:
+        return []
+    return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"]
 
 
 def has_challenge_password(path: str) -> bool:
     """Whether the file is a CSR with one."""
-    found = certificate_files.read(path)
-    return found is not None and any(part.has_secret for part in found.parts)
+    csr_file = certificate_files.read(path)
+    return csr_file is not None and any(part.has_secret for part in csr_file.parts)
 
 
-def _is_plain(found: CertificateFile) -> bool:
+def _is_plain(chain: CertificateFile) -> bool:
     """Whether the file has these parts, in this order, as plain PEM."""
-    blocks = [b"".join(block.split()) for block in _PLAIN.findall(found.file.content)]
-    return blocks == [b"".join(pem.write("CERTIFICATE", part.der).split()) for part in found.parts]
+    actual = [_remove_whitespace(block) for block in _PLAIN.findall(chain.file.content)]
+    expected = [_remove_whitespace(pem.write("CERTIFICATE", part.der)) for part in chain.parts]
+    return actual == expected
 
 
-def _is_der(found: CertificateFile | None) -> bool:
-    return found is not None and [part.der for part in found.parts] == [found.file.content]
+def _remove_whitespace(text: bytes) -> bytes:
+    return b"".join(text.split())
+
+
+def _is_der(certificate_file: CertificateFile | None) -> bool:
+    if certificate_file is None:
+        return False
+    return [part.der for part in certificate_file.parts] == [certificate_file.file.content]

@@ -99,24 +99,33 @@ def aside(item: KeyPaths, option: FileOption) -> str:
 
 def list_public(item: RotationPaths) -> list[FileOption]:
     """Which of ``certificate`` and ``request`` are files of their own."""
-    options: Sequence[FileOption] = ("request",) if key_bundles.is_wanted(item) else ("certificate", "request")
-    return [option for option in options if item[option]]
+    options: list[FileOption] = []
+    if item["certificate"] and not key_bundles.is_wanted(item):
+        options.append("certificate")
+    if item["request"]:
+        options.append("request")
+    return options
 
 
 def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
     """Return the paths at which the certificate and the CSR of a predecessor may be."""
     options: Sequence[FileOption] = ("certificate", "request")
     members: Mapping[str, object] = item  # the items of key_archive have no ``request``
+    variants = [item]
+    if item.get("rotation_dir") is not None:
+        variants.append({**item, "rotation_dir": None})
+
     paths = []
-    for rotation_dir in dict.fromkeys([item.get("rotation_dir"), None]):
-        located: KeyPaths = {**item, "rotation_dir": rotation_dir}
-        paths += [old_of(aside(located, option), key_id) for option in options if members.get(option)]
+    for variant in variants:
+        for option in options:
+            if members.get(option):
+                paths.append(old_of(aside(variant, option), key_id))
     return paths
 
 
 def check_directories(items: Sequence[RotationPaths]) -> None:
     """Raise OptionError unless each file has a name of its own in its ``rotation_dir``, and can be renamed there."""
-    taken: dict[str, str] = {}
+    paths_by_base: dict[str, str] = {}
     for item in items:
         if not item["rotation_dir"]:
             continue
@@ -124,13 +133,15 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
         existing = directory if os.path.lexists(directory) else os.path.dirname(directory)
         if not os.path.isabs(directory) or not os.path.isdir(existing):
             raise OptionError(f"rotation_dir: {directory} is not the absolute path of a directory whose parent exists")
+
         options = list_public(item)
         if os.path.isabs(item["key"]):
             options.append("key")
         for option in options:
             path = get_path(item, option)
-            if taken.setdefault(aside(item, option), path) != path:
-                raise OptionError(f"rotation_dir: {path} and {taken[aside(item, option)]} need different directories")
+            first_path = paths_by_base.setdefault(aside(item, option), path)
+            if first_path != path:
+                raise OptionError(f"rotation_dir: {path} and {first_path} need different directories")
             if os.path.lexists(path) and os.stat(os.path.dirname(path)).st_dev != os.stat(existing).st_dev:
                 raise OptionError(
                     f"rotation_dir: {directory} is on another file system than {path}; choose a directory on the same "
@@ -140,30 +151,39 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
 
 def list_olds(item: KeyPaths) -> list[tuple[str, str]]:
     """Files with the names of predecessors, each with the path that it extends; predecessors.py says which are."""
-    paths = dict.fromkeys((os.path.normpath(item["key"]), aside(item, "key")))
-    return [(old, path) for path in paths for old in _list_olds(path)]
+    base_paths = [os.path.normpath(item["key"])]
+    rotation_path = aside(item, "key")
+    if rotation_path not in base_paths:
+        base_paths.append(rotation_path)
+
+    candidates = []
+    for base_path in base_paths:
+        for path in _list_olds(base_path):
+            candidates.append((path, base_path))
+    return candidates
 
 
 def _list_olds(path: str) -> list[str]:
-    folder, name = os.path.split(path)
+    directory, name = os.path.split(path)
     try:
-        names = os.listdir(folder)
+        entries = os.listdir(directory)
     except FileNotFoundError:
         return []
     except OSError as error:
-        raise safe_directories.explain_error(error, folder) from error
-    begin = f"{name}."
-    return [
-        os.path.join(folder, candidate)
-        for candidate in sorted(names)
-        if candidate.startswith(begin) and _OLD.fullmatch(candidate[len(begin) :])
-    ]
+        raise safe_directories.explain_error(error, directory) from error
+
+    prefix = f"{name}."
+    paths = []
+    for entry in sorted(entries):
+        if entry.startswith(prefix) and _OLD.fullmatch(entry[len(prefix) :]):
+            paths.append(os.path.join(directory, entry))
+    return paths
 
 
 def read_modified(path: str) -> str:
     """When its content was last changed, by the file system (UTC)."""
-    changed = os.stat(path, follow_symlinks=False).st_mtime
-    return times.write_time(datetime.datetime.fromtimestamp(changed, datetime.timezone.utc))
+    timestamp = os.stat(path, follow_symlinks=False).st_mtime
+    return times.write_time(datetime.datetime.fromtimestamp(timestamp, datetime.timezone.utc))
 
 
 def read_begun(state_dir: str, path: str) -> Begun | None:
@@ -172,24 +192,25 @@ def read_begun(state_dir: str, path: str) -> Begun | None:
     Raises:
         StateError: the file is damaged.
     """
-    place = _find_place(state_dir, path)
-    existing = safe_files.read_existing(place)
-    if existing is None:
+    state_path = _find_place(state_dir, path)
+    state_file = safe_files.read_existing(state_path)
+    if state_file is None:
         return None
     try:
-        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        value = canonical.load_object(state_file.content, _FORMAT, _FIELDS)
         if value["key"] != path:
             raise FormatError("it belongs to another key")
         return Begun(path, check_digest(value["key_id"]), check_digest(value["old_key_id"]))
     except FormatError as error:
-        raise StateError(f"{place} is damaged ({error}): remove it, reload the services, and run again") from error
+        raise StateError(f"{state_path} is damaged ({error}): remove it, reload the services, and run again") from error
 
 
-def write_begun(state_dir: str, begun: Begun) -> None:
+def write_begun(state_dir: str, pending: Begun) -> None:
     """Remember it, durably."""
-    place = _find_place(state_dir, begun.key)
-    safe_files.make_private_folder(os.path.dirname(place))
-    safe_files.replace(safe_files.NewFile(place, canonical.dumps({"format": _FORMAT, **asdict(begun)})))
+    state_path = _find_place(state_dir, pending.key)
+    safe_files.make_private_folder(os.path.dirname(state_path))
+    content = canonical.dumps({"format": _FORMAT, **asdict(pending)})
+    safe_files.replace(safe_files.NewFile(state_path, content))
 
 
 def forget(state_dir: str, path: str) -> None:
@@ -198,23 +219,25 @@ def forget(state_dir: str, path: str) -> None:
 
 
 @contextmanager
-def _open_both(path: str, name: str) -> Iterator[tuple[int, int]]:
+def _open_both(path: str, new_path: str) -> Iterator[tuple[int, int]]:
     """The directories of a file and of its new name, which are on disk afterwards."""
-    safe_directories.make_missing(os.path.dirname(name))
+    source_directory = os.path.dirname(path)
+    target_directory = os.path.dirname(new_path)
+    safe_directories.make_missing(target_directory)
     with (
-        safe_directories.opened(os.path.dirname(path), to_write=True) as source,
-        safe_directories.opened(os.path.dirname(name), to_write=True) as target,
+        safe_directories.opened(source_directory, to_write=True) as source,
+        safe_directories.opened(target_directory, to_write=True) as target,
     ):
         try:
             yield source, target
             os.fsync(target)
-            if os.path.dirname(path) != os.path.dirname(name):
+            if source_directory != target_directory:
                 os.fsync(source)
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
 
 
-def keep(path: str, name: str) -> None:
+def keep(path: str, new_path: str) -> None:
     """Give the file a second name, durably. A file that has the name already must be the same one, or a copy of it.
 
     A copy is there when a restore of files has brought back what an earlier rotation had replaced.
@@ -222,23 +245,24 @@ def keep(path: str, name: str) -> None:
     Raises:
         FileError: another file has the name.
     """
-    first = os.path.basename(path)
-    second = os.path.basename(name)
-    with _open_both(path, name) as (source, target):
+    name = os.path.basename(path)
+    new_name = os.path.basename(new_path)
+    with _open_both(path, new_path) as (source, target):
         try:
-            os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
+            os.link(name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
         except FileExistsError as error:
-            both = _read_status(first, source), _read_status(second, target)
-            if os.path.samestat(*both):
+            status = _read_status(name, source)
+            other_status = _read_status(new_name, target)
+            if os.path.samestat(status, other_status):
                 return
-            is_regular = all(stat.S_ISREG(status.st_mode) for status in both)
-            if not is_regular or safe_files.read_file(path) != safe_files.read_file(name):
+            are_regular = stat.S_ISREG(status.st_mode) and stat.S_ISREG(other_status.st_mode)
+            if not are_regular or safe_files.read_file(path) != safe_files.read_file(new_path):
                 raise FileError(
-                    f"{name}: another file has this name, which is reserved for {path}; move it away, and keep it: it "
-                    "may be the only copy of a key"
+                    f"{new_path}: another file has this name, which is reserved for {path}; move it away, and keep it: "
+                    "it may be the only copy of a key"
                 ) from error
-            os.unlink(second, dir_fd=target)
-            os.link(first, second, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
+            os.unlink(new_name, dir_fd=target)
+            os.link(name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
 
 
 def keep_public(item: RotationPaths, old_key_id: str) -> None:
@@ -252,8 +276,9 @@ def keep_public(item: RotationPaths, old_key_id: str) -> None:
 def move_public(item: RotationPaths) -> None:
     """Give the successor's certificate and request their names, unless they have them."""
     for option in list_public(item):
-        if os.path.lexists(next_of(aside(item, option))):
-            move(next_of(aside(item, option)), get_path(item, option))
+        next_path = next_of(aside(item, option))
+        if os.path.lexists(next_path):
+            move(next_path, get_path(item, option))
     if key_bundles.is_wanted(item):
         safe_files.remove(next_of(aside(item, "certificate")))
 
@@ -271,24 +296,26 @@ def protect_next(path: str, next_path: str) -> None:
     if os.path.islink(path) or os.path.islink(next_path):
         return
     old = safe_files.read_existing(path)
-    coming = safe_files.read_existing(next_path)
-    if old is not None and coming is not None and is_ours(coming):
-        safe_files.set_attributes(coming, **safe_files.choose_next_protection(old, None, None, None), like=path)
+    new = safe_files.read_existing(next_path)
+    if old is not None and new is not None and is_ours(new):
+        protection = safe_files.choose_next_protection(old, None, None, None)
+        safe_files.set_attributes(new, **protection, like=path)
 
 
-def move(path: str, name: str) -> None:
+def move(path: str, new_path: str) -> None:
     """Give the file its name, durably and at once, whatever had it."""
-    with _open_both(path, name) as (source, target):
-        os.rename(os.path.basename(path), os.path.basename(name), src_dir_fd=source, dst_dir_fd=target)
+    with _open_both(path, new_path) as (source, target):
+        os.rename(os.path.basename(path), os.path.basename(new_path), src_dir_fd=source, dst_dir_fd=target)
 
 
-def _read_status(name: str, folder: int) -> os.stat_result:
-    return os.stat(name, dir_fd=folder, follow_symlinks=False)
+def _read_status(name: str, directory: int) -> os.stat_result:
+    return os.stat(name, dir_fd=directory, follow_symlinks=False)
 
 
 def note_name(path: str) -> str:
     """The name of a file in the state folder that says something of the key at this path."""
-    return f"{hashlib.sha256(os.fsencode(path)).hexdigest()[:32]}.json"
+    digest = hashlib.sha256(os.fsencode(path)).hexdigest()
+    return f"{digest[:32]}.json"
 
 
 def _find_place(state_dir: str, path: str) -> str:

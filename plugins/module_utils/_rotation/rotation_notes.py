@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
 _FORMAT = "keyops-replaced/1"
 _FIELDS = {"key": str, "replaced": list}
@@ -34,22 +34,22 @@ def read(state_dir: str, path: str) -> dict[str, str]:
     Raises:
         StateError: the file is damaged.
     """
-    place = _find_place(state_dir, path)
-    existing = safe_files.read_existing(place)
-    if existing is None:
+    state_path = _find_place(state_dir, path)
+    state_file = safe_files.read_existing(state_path)
+    if state_file is None:
         return {}
     try:
-        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        value = canonical.load_object(state_file.content, _FORMAT, _FIELDS)
         if value["key"] != path:
             raise FormatError("it belongs to another key")
-        for note in value["replaced"]:
-            canonical.check_fields(note, _NOTE, "a replaced key")
-            times.parse(note["since"])
-        return {check_digest(note["key_id"]): note["since"] for note in value["replaced"]}
+        for entry in value["replaced"]:
+            canonical.check_fields(entry, _NOTE, "a replaced key")
+            times.parse(entry["since"])
+        return {check_digest(entry["key_id"]): entry["since"] for entry in value["replaced"]}
     except FormatError as error:
         raise StateError(
-            f"{place} is damaged ({error}): remove it and run again; old keys that it names are kept until you remove "
-            "them"
+            f"{state_path} is damaged ({error}): remove it and run again; old keys that it names are kept until you "
+            "remove them"
         ) from error
 
 
@@ -60,17 +60,18 @@ def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> Non
         path: or the reference of a key on a token.
         present: the key IDs of the predecessors that still exist, or their first 16 digits.
     """
-    kept = {
-        old_id: since for old_id, since in read(state_dir, path).items() if old_id in present or old_id[:16] in present
-    }
-    kept[key_id] = times.write_time(times.now())
-    replaced = [{"key_id": old_id, "since": since} for old_id, since in sorted(kept.items())]
-    place = _find_place(state_dir, path)
-    safe_files.make_private_folder(os.path.dirname(place))
-    safe_files.replace(
-        safe_files.NewFile(place, canonical.dumps({"format": _FORMAT, "key": path, "replaced": replaced}))
-    )
+    replacement_times = {}
+    for old_id, since in read(state_dir, path).items():
+        if old_id in present or old_id[:16] in present:
+            replacement_times[old_id] = since
+    replacement_times[key_id] = times.write_time(times.now())
+    entries = [{"key_id": old_id, "since": since} for old_id, since in sorted(replacement_times.items())]
+
+    state_path = _find_place(state_dir, path)
+    safe_files.make_private_folder(os.path.dirname(state_path))
+    content = canonical.dumps({"format": _FORMAT, "key": path, "replaced": entries})
+    safe_files.replace(safe_files.NewFile(state_path, content))
 
 
 def _find_place(state_dir: str, path: str) -> str:
-    return os.path.join(state_dir, "replaced", names.note_name(path))
+    return os.path.join(state_dir, "replaced", rotation_files.note_name(path))

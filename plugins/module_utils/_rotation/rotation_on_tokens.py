@@ -37,9 +37,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
     rotation_certificates,
+    rotation_files,
     rotation_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,
@@ -70,7 +70,7 @@ class _Key:
     now: TokenObject | None = None
     coming: TokenObject | None = None
     olds: tuple[TokenObject, ...] = ()
-    begun: names.Begun | None = None
+    begun: rotation_files.Begun | None = None
     problem: str | None = None
 
     @property
@@ -97,8 +97,8 @@ def run(
     items: Sequence[protocol.KeyItem], task: HostTask[protocol.RotationOptions], state_dir: str, warnings: list[str]
 ) -> Sequence[protocol.LookRow | protocol.Row]:
     """The rows of one step for keys on tokens; see key_rotation.py for steps and relays."""
-    asked = [_read_item(item) for item in items]
-    with OpenTokens(asked, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
+    requested = [_read_item(item) for item in items]
+    with OpenTokens(requested, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
             token.survey(in_full=True)
             _set_aside_parts(token, removes=task.step == protocol.SWITCH.name)
@@ -106,6 +106,7 @@ def run(
         for item in items:
             with named(item["key"]):
                 keys.append(_look(item, tokens.of(item["key"]), state_dir))
+
         if task.step == protocol.LOOK.name:
             return [_make_row(key, state_dir, warnings) for key in keys]
         if task.step == protocol.SWITCH.name:
@@ -118,61 +119,80 @@ def run(
 
 def _set_aside_parts(token: OpenToken, removes: bool) -> None:
     """Parts of private keys that a killed switch has left (SoftHSM): no keys, and nothing may work with them."""
-    begins = tuple(f"{key.uri.label}." for key in token.asked)
-    parts = [half for half in token.objects if leftovers.is_part(half) and f"{half.label}.".startswith(begins)]
-    token.objects = [half for half in token.objects if half not in parts]
-    for part in parts if removes else ():
-        key_pairs.destroy_object(part)
+    prefixes = tuple(f"{key.uri.label}." for key in token.asked)
+    partial_keys = []
+    for token_object in token.objects:
+        if leftovers.is_part(token_object) and f"{token_object.label}.".startswith(prefixes):
+            partial_keys.append(token_object)
+
+    token.objects = [token_object for token_object in token.objects if token_object not in partial_keys]
+    if removes:
+        for partial_key in partial_keys:
+            key_pairs.destroy_object(partial_key)
 
 
 def _read_item(item: protocol.KeyItem) -> Asked:
     with named(item["key"]):
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
-        parsed = reference.parse(item["key"]).uri
-        if parsed.label is None or parsed.object_id is not None:
+        key_uri = reference.parse(item["key"]).uri
+        if key_uri.label is None or key_uri.object_id is not None:
             raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
-        return Asked(item["key"], parsed, session.choose_pin(item.get("pin"), parsed))
+        return Asked(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))
 
 
 def _look(item: protocol.KeyItem, token: OpenToken | None, state_dir: str) -> _Key:
     label = str(reference.parse(item["key"]).uri.label)
     if token is None:
         return _Key(item, label, None)
-    begun = names.read_begun(state_dir, item["key"])
-    mine = token.private(label)
-    if begun is not None and len(mine) > 1:  # killed while the label had both
-        mine = [key for key in mine if key.key_id == begun.key_id] or mine
-    if len(mine) > 1:
+
+    pending = rotation_files.read_begun(state_dir, item["key"])
+    current = _find_current_key(token, label, pending)
+    successors = token.private(rotation_files.next_of(label))
+    successor = successors[0] if successors else None
+    if successor is not None and current is not None and successor.key_id == current.key_id:
+        successor = None  # an interrupted switch has left this copy
+
+    old_keys = []
+    for key in token.objects:
+        if key.kind == "private_key" and key.key_id and key.label == rotation_files.old_of(label, key.key_id):
+            old_keys.append(key)
+
+    problem = _find_problem(item, token, current, successor, state_dir)
+    return _Key(item, label, token, current, successor, tuple(old_keys), pending, problem)
+
+
+def _find_current_key(token: OpenToken, label: str, pending: rotation_files.Begun | None) -> TokenObject | None:
+    """Return the private key that is in use under a label; raise KeyExists if that is ambiguous."""
+    keys = token.private(label)
+    if pending is not None and len(keys) > 1:  # a run was killed while the old and the new key had the label
+        new_keys = [key for key in keys if key.key_id == pending.key_id]
+        if new_keys:
+            keys = new_keys
+    if len(keys) > 1:
         raise KeyExists(
-            f"{len(mine)} keys on the token have the label {label!r}; give the one that is not in use another label. "
+            f"{len(keys)} keys on the token have the label {label!r}; give the one that is not in use another label. "
             "Destroy it only if it is archived or only signs: it may be the only copy"
         )
-    now = next(iter(mine), None)
-    coming = next(iter(token.private(names.next_of(label))), None)
-    if coming is not None and now is not None and coming.key_id == now.key_id:
-        coming = None  # the rest of a switch
-    olds = tuple(
-        key
-        for key in token.objects
-        if key.kind == "private_key" and key.key_id and key.label == names.old_of(label, key.key_id)
-    )
-    found_problem = _find_problem(item, token, now, coming, state_dir)
-    return _Key(item, label, token, now, coming, olds, begun, found_problem)
+    return keys[0] if keys else None
 
 
 def _find_problem(
-    item: protocol.KeyItem, token: OpenToken, now: TokenObject | None, coming: TokenObject | None, state_dir: str
+    item: protocol.KeyItem, token: OpenToken, current: TokenObject | None, successor: TokenObject | None, state_dir: str
 ) -> str | None:
-    if coming is None:
+    if successor is None:
         return None
-    problem = rotation_certificates.find_problem(item) or renaming.find_obstacle(coming, token.copies)
-    if problem or now is None:
+    problem = rotation_certificates.find_problem(item)
+    if not problem:
+        problem = renaming.find_obstacle(successor, token.copies)
+    if problem or current is None:
         return problem
-    obstacle = renaming.find_obstacle(now, token.copies)
-    if obstacle is None or not _only_signs(now):
+
+    obstacle = renaming.find_obstacle(current, token.copies)
+    if obstacle is None or not _only_signs(current):
         return obstacle
-    removal = _inspect_replaced(item, now, state_dir)
+
+    removal = _inspect_replaced(item, current, state_dir)
     if not removal.needs_archive:
         return None
     return (
@@ -200,8 +220,10 @@ def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
 
 def _only_signs(key: TokenObject) -> bool:
     """Whether the token says that the key signs and does nothing else, and lets nobody change that."""
-    sealed = key.attributes.get("modifiable") is False
-    return sealed and bool(key.attributes.get("sign")) and not any(key.attributes.get(use, True) for use in _ENCRYPTING)
+    is_unmodifiable = key.attributes.get("modifiable") is False
+    can_sign = bool(key.attributes.get("sign"))
+    can_decrypt = any(key.attributes.get(name, True) for name in _ENCRYPTING)
+    return is_unmodifiable and can_sign and not can_decrypt
 
 
 def _may_encrypt(key: TokenObject) -> bool:
@@ -209,45 +231,60 @@ def _may_encrypt(key: TokenObject) -> bool:
 
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
-    now = token_facts.facts_of(key.now) if key.now else None
-    coming = token_facts.facts_of(key.coming) if key.coming else None
-    receipt = _receipts.read_receipt(state_dir, coming.key_id) if coming else None
-    noted = rotation_notes.read(state_dir, key.text)
-    bound = now.bound_usage if now and now.bound_usage in NONSIGNING else None
+    current = token_facts.facts_of(key.now) if key.now else None
+    successor = None
+    next_receipt = None
+    if key.coming:
+        successor = token_facts.facts_of(key.coming)
+        next_receipt = _receipts.read_receipt(state_dir, successor.key_id)
+    replacement_times = rotation_notes.read(state_dir, key.text)
+
+    key_id = None
+    algorithm = None
+    modified = None
+    usage = key.item["usage"]
+    if current:
+        key_id = current.key_id
+        algorithm = current.algorithm
+        modified = max(replacement_times.values(), default=_UNKNOWN)
+        if current.bound_usage in NONSIGNING:
+            usage = current.bound_usage
+
     return {
         "key": key.text,
-        "next": uri.rename(key.text, names.next_of(key.label)),
+        "next": uri.rename(key.text, rotation_files.next_of(key.label)),
         "state": key.state,
         "problem": key.problem,
-        "archived": predecessors.read_sealed_key(now, state_dir),
-        "key_id": now.key_id if now else None,
-        "algorithm": now.algorithm if now else None,
-        "usage": bound or key.item["usage"],
-        "modified": max(noted.values(), default=_UNKNOWN) if now else None,
-        **rotation_certificates.describe_current(key.item, now.key_id if now else None, state_dir),
+        "archived": predecessors.read_sealed_key(current, state_dir),
+        "key_id": key_id,
+        "algorithm": algorithm,
+        "usage": usage,
+        "modified": modified,
+        **rotation_certificates.describe_current(key.item, key_id, state_dir),
         "foreign": False,
         "begun": key.begun is not None,
         "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
-        "next_key_id": coming.key_id if coming else None,
-        "next_archived": receipt.sealed_key if receipt else None,
+        "next_key_id": successor.key_id if successor else None,
+        "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": bool(key.coming and key.item["archive"] and _may_encrypt(key.coming)),
-        "old": [_make_old_row(key, old, noted, state_dir, warnings) for old in key.olds],
+        "old": [_make_old_row(key, old, replacement_times, state_dir, warnings) for old in key.olds],
     }
 
 
 def _make_old_row(
-    key: _Key, old: TokenObject, noted: dict[str, str], state_dir: str, warnings: list[str]
+    key: _Key, old: TokenObject, replacement_times: dict[str, str], state_dir: str, warnings: list[str]
 ) -> protocol.PredecessorRow:
     facts = token_facts.facts_of(old)
-    text = uri.rename(key.text, old.label)
-    if facts.key_id not in noted:
+    old_uri = uri.rename(key.text, old.label)
+    if facts.key_id not in replacement_times:
         warnings.append(
-            f"{text}: this host has no record that a rotation replaced it, so it is kept. {predecessors.HOW_TO_REMOVE}"
+            f"{old_uri}: this host has no record that a rotation replaced it, so it is kept. "
+            f"{predecessors.HOW_TO_REMOVE}"
         )
     return {
-        "key": text,
+        "key": old_uri,
         "key_id": facts.key_id,
-        "replaced": noted.get(facts.key_id),
+        "replaced": replacement_times.get(facts.key_id),
         "signs": _is_signing_key(key.item, old, state_dir),
         "archived": predecessors.read_sealed_key(facts, state_dir),
         "modified": _UNKNOWN,
@@ -262,6 +299,7 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -
             f"{key.text}: a successor exists, but there is no key to replace; generate one with private_key"
         )
     token_halves.prove(key.coming)
+
     if _may_encrypt(key.coming) and key.item["archive"]:
         key_id = str(key.coming.key_id)
         receipt = _receipts.read_receipt(state_dir, key_id)
@@ -273,85 +311,117 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -
 
 
 def _switch(key: _Key, state_dir: str) -> protocol.Row:
-    begun = key.begun
+    pending = key.begun
     if not key.switched:
         if key.token is None or key.now is None or key.coming is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
-        begun = names.Begun(key.text, str(key.coming.key_id), str(key.now.key_id))
-        rotation_certificates.convert_next(key.item, begun.key_id)
-        rotation_notes.add(state_dir, key.text, begun.old_key_id, {str(old.key_id) for old in key.olds})
-        names.write_begun(state_dir, begun)
-        names.keep_public(key.item, begun.old_key_id)
-    if begun is None or key.token is None:
+        pending = rotation_files.Begun(key.text, str(key.coming.key_id), str(key.now.key_id))
+        rotation_certificates.convert_next(key.item, pending.key_id)
+        predecessor_ids = {str(old.key_id) for old in key.olds}
+        rotation_notes.add(state_dir, key.text, pending.old_key_id, predecessor_ids)
+        rotation_files.write_begun(state_dir, pending)
+        rotation_files.keep_public(key.item, pending.old_key_id)
+    if pending is None or key.token is None:
         raise AssertionError("a key that is switched has begun, on a token")
+
+    next_label = rotation_files.next_of(key.label)
+    old_label = rotation_files.old_of(key.label, pending.old_key_id)
     with named(key.text):
-        _give_label(key, key.token, begun.key_id, names.next_of(key.label), key.label, state_dir)
-        _give_label(key, key.token, begun.old_key_id, key.label, names.old_of(key.label, begun.old_key_id), state_dir)
-    if key.coming is None or not key.switched:
-        names.move_public(key.item)
-    return _make_row_of_switch(key, "switched", True, begun)
+        _give_label(key, key.token, pending.key_id, next_label, key.label, state_dir)
+        _give_label(key, key.token, pending.old_key_id, key.label, old_label, state_dir)
+
+    # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
+    has_further_successor = key.switched and key.coming is not None
+    if not has_further_successor:
+        rotation_files.move_public(key.item)
+    return _make_row_of_switch(key, "switched", True, pending)
 
 
-def _give_label(key: _Key, token: OpenToken, key_id: str, before: str, after: str, state_dir: str) -> None:
+def _give_label(key: _Key, token: OpenToken, key_id: str, old_label: str, new_label: str, state_dir: str) -> None:
     """Nothing where the key has its label; what a killed run left beside it goes."""
-    pairs = {label: _find_pair(token, key_id, label) for label in (before, after)}
-    pair = pairs[before]
-    for label in (before, after):
-        _remove_lone_half(token, key_id, label)
+    pair = _find_pair(token, key_id, old_label)
+    relabelled_pair = _find_pair(token, key_id, new_label)
+    _remove_lone_half(token, key_id, old_label)
+    _remove_lone_half(token, key_id, new_label)
     if pair is None:
         return
-    if pairs[after] is not None:
+
+    if relabelled_pair is not None:
         key_pairs.destroy(pair)  # the same key stays under its new label
     elif renaming.find_obstacle(pair.private, token.copies) is None:
         facts = token_facts.facts_of(pair.private)
-        wanted = renaming.Named(pair, str(facts.bound_usage), facts.algorithm, after, token_halves.prove)
-        renaming.rename(token.session, token.facts.label, token.copies, wanted)
+        desired = renaming.Named(pair, str(facts.bound_usage), facts.algorithm, new_label, token_halves.prove)
+        renaming.rename(token.session, token.facts.label, token.copies, desired)
     elif _only_signs(pair.private):
-        _destroy(_inspect_replaced(key.item, pair.private, state_dir), pair)
+        removal = _inspect_replaced(key.item, pair.private, state_dir)
+        _destroy(removal, pair)
     token.survey(in_full=True)
 
 
 def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
     """Remove a public key that a killed run has written, wholly or in part, or left of a destroyed pair."""
-    for half in token.objects if _find_pair(token, key_id, label) is None else ():
-        is_own = half.key_id == key_id or (half.key_id is None and half.object_id == key_id[:40])
-        if half.kind == "public_key" and half.label == label and is_own:
-            key_pairs.destroy_object(half)
-            token.objects = [other for other in token.objects if other is not half]
+    if _find_pair(token, key_id, label) is not None:
+        return
+    for candidate in token.objects:
+        is_same_key = candidate.key_id == key_id or (candidate.key_id is None and candidate.object_id == key_id[:40])
+        if candidate.kind == "public_key" and candidate.label == label and is_same_key:
+            key_pairs.destroy_object(candidate)
+            token.objects = [other for other in token.objects if other is not candidate]
 
 
 def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
-    halves = {half.kind: half for half in token.objects if (half.label, half.key_id) == (label, key_id)}
-    return Pair(halves["private_key"], halves.get("public_key")) if "private_key" in halves else None
+    objects_by_kind = {}
+    for token_object in token.objects:
+        if token_object.label == label and token_object.key_id == key_id:
+            objects_by_kind[token_object.kind] = token_object
+    if "private_key" not in objects_by_kind:
+        return None
+    return Pair(objects_by_kind["private_key"], objects_by_kind.get("public_key"))
 
 
-def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> protocol.Row:
-    old = names.old_of(key.label, begun.old_key_id) if begun else ""
-    kept = begun is not None and key.token is not None and _find_pair(key.token, begun.old_key_id, old) is not None
+def _make_row_of_switch(
+    key: _Key, state: str, changed: bool, pending: rotation_files.Begun | None = None
+) -> protocol.Row:
+    key_id = None
+    old_key_id = None
+    old_uri = None
+    if pending:
+        key_id = pending.key_id
+        old_key_id = pending.old_key_id
+        old_label = rotation_files.old_of(key.label, old_key_id)
+        if key.token is not None and _find_pair(key.token, old_key_id, old_label) is not None:
+            old_uri = uri.rename(key.text, old_label)
+    elif key.now:
+        key_id = key.now.key_id
+
     return {
         "key": key.text,
         "state": state,
         "changed": changed,
         "problem": key.problem,
         "certificate": key.item["certificate"],
-        "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
-        "old_key_id": begun.old_key_id if begun else None,
-        "old": uri.rename(key.text, old) if kept else None,
+        "key_id": key_id,
+        "old_key_id": old_key_id,
+        "old": old_uri,
     }
 
 
-def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> protocol.Row:
+def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
     """The services know: an old key that did nothing but sign goes."""
     if key.begun is None or key.token is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
+
     old_id = key.begun.old_key_id
-    _remove_lone_half(key.token, old_id, names.old_of(key.label, old_id))
-    pair = _find_pair(key.token, old_id, names.old_of(key.label, old_id))
+    old_label = rotation_files.old_of(key.label, old_id)
+    _remove_lone_half(key.token, old_id, old_label)
+    pair = _find_pair(key.token, old_id, old_label)
     if pair is not None and not _may_encrypt(pair.private):
-        if old_id not in recorded and _is_signing_key(key.item, pair.private, state_dir):
-            _destroy(_inspect_replaced(key.item, pair.private, state_dir), pair)
+        if old_id not in archived_ids and _is_signing_key(key.item, pair.private, state_dir):
+            removal = _inspect_replaced(key.item, pair.private, state_dir)
+            _destroy(removal, pair)
             key.token.survey(in_full=True)
         else:
             warnings.append(f"{key.text}: the old key {old_id[:16]}... is kept, because it may have encrypted data")
-    names.forget(state_dir, key.text)
+
+    rotation_files.forget(state_dir, key.text)
     return _make_row_of_switch(key, "current", True, key.begun)

@@ -13,8 +13,11 @@ from typing import TypedDict, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates, rotation_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    rotation_certificates,
+    rotation_files,
+    rotation_notes,
+)
 
 
 class _InfoOptions(TypedDict, total=False):
@@ -28,21 +31,28 @@ def run_step(
 ) -> AnyFlowResult:
     """Run a step with its relay. After a switch, the receipts get the new locations of their keys."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    names.check_directories(task.params["keys"])
+    rotation_files.check_directories(task.params["keys"])
     if task.step == protocol.LOOK.name:
-        looked: FlowResult[protocol.LookReply, protocol.LookRow] = step(task, state_dir)
-        return replace(looked, relay=_describe(task, looked.results, state_dir))
+        inspection: FlowResult[protocol.LookReply, protocol.LookRow] = step(task, state_dir)
+        return replace(inspection, relay=_describe(task, inspection.results, state_dir))
     if task.step != protocol.SWITCH.name:
         return step(task, state_dir)
+
     request = task.read_relay(protocol.SWITCH)
     params = task.params.copy()
     params["keys"] = [_add_verdict(item, request) for item in task.params["keys"]]
-    done: FlowResult[None, protocol.Row] = step(replace(task, params=params), state_dir)
-    for row in done.results:
-        if row["changed"]:  # so it has both key IDs
-            moves = ((cast(str, row["key_id"]), row["key"]), (cast(str, row["old_key_id"]), row["old"] or ""))
-            _receipts.relocate(state_dir, [(_receipts.read_receipt(state_dir, key_id), key) for key_id, key in moves])
-    return done
+    result: FlowResult[None, protocol.Row] = step(replace(task, params=params), state_dir)
+    for row in result.results:
+        if row["changed"]:
+            _relocate_receipts(row, state_dir)
+    return result
+
+
+def _relocate_receipts(row: protocol.Row, state_dir: str) -> None:
+    """Store the locations of the new and the old key in their archive receipts; a changed row has both key IDs."""
+    new_receipt = _receipts.read_receipt(state_dir, cast(str, row["key_id"]))
+    old_receipt = _receipts.read_receipt(state_dir, cast(str, row["old_key_id"]))
+    _receipts.relocate(state_dir, [(new_receipt, row["key"]), (old_receipt, row["old"] or "")])
 
 
 def _add_verdict(item: protocol.KeyItem, request: protocol.SwitchRequest) -> rotation_certificates.SwitchItem:
@@ -58,12 +68,15 @@ def _describe(
             next_key_id = cast(str, row["next_key_id"])  # a key that is ready has a successor
             receipt = _receipts.read_receipt(state_dir, next_key_id)
             usage = receipt.usage if receipt else ""
-            described = rotation_certificates.describe_next(item, next_key_id)
-            certificates[row["key"]] = {**described, "archived_usage": usage}
-    key_ids = cast(_InfoOptions, task.params).get("key_ids")
-    keys = [_receipts.normalize_place(row["key"]) for row in rows] if key_ids else []
-    return {
-        "certificates": certificates,
-        "receipted": _receipts.read_expected(state_dir, [row["key"] for row in rows if row["key_id"] is None]),
-        "replaced": [key_id for key in keys for key_id in rotation_notes.read(state_dir, key)],
-    }
+            description = rotation_certificates.describe_next(item, next_key_id)
+            certificates[row["key"]] = {**description, "archived_usage": usage}
+
+    missing = [row["key"] for row in rows if row["key_id"] is None]
+    receipted = _receipts.read_expected(state_dir, missing)
+
+    replaced_ids: list[str] = []
+    if cast(_InfoOptions, task.params).get("key_ids"):
+        for row in rows:
+            location = _receipts.normalize_place(row["key"])
+            replaced_ids.extend(rotation_notes.read(state_dir, location))
+    return {"certificates": certificates, "receipted": receipted, "replaced": replaced_ids}

@@ -60,10 +60,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
     rotation_certificates,
+    rotation_files,
     rotation_notes,
     rotation_relay,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files as names
 
 
 @dataclass(frozen=True)
@@ -80,15 +80,15 @@ class _Key:
     path: str
     now: KeyFacts | None
     next: KeyFacts | None
-    begun: names.Begun | None
+    begun: rotation_files.Begun | None
     problem: str | None
 
     @property
     def next_path(self) -> str:
-        return names.next_of(names.aside(self.item, "key"))
+        return rotation_files.next_of(rotation_files.aside(self.item, "key"))
 
-    def locate_old(self, key_id: str, option: names.FileOption = "key") -> str:
-        return names.old_of(names.aside(self.item, option), key_id)
+    def locate_old(self, key_id: str, option: rotation_files.FileOption = "key") -> str:
+        return rotation_files.old_of(rotation_files.aside(self.item, option), key_id)
 
     @property
     def switched(self) -> bool:
@@ -110,21 +110,27 @@ def run(task: HostTask[protocol.RotationOptions]) -> AnyFlowResult:
 
 
 def _run(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowResult:
-    on_tokens = [item for item in task.params["keys"] if reference.is_token(item["key"])]
-    if not on_tokens:
-        return _run_on_files(task, task.params["keys"], state_dir)
+    items = task.params["keys"]
+    token_items = [item for item in items if reference.is_token(item["key"])]
+    if not token_items:
+        return _run_on_files(task, items, state_dir)
     # Not at the top: keys in files need nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_on_tokens
 
-    warnings: list[str] = []
-    rows = {row["key"]: row for row in rotation_on_tokens.run(on_tokens, task, state_dir, warnings)}
-    done = _run_on_files(task, [item for item in task.params["keys"] if item["key"] not in rows], state_dir)
-    rows.update({row["key"]: row for row in done.results})
-    changed = done.changed
-    if task.step != protocol.LOOK.name:
-        changed = changed or any(cast(protocol.Row, row)["changed"] for row in rows.values())
-    results = [rows[item["key"]] for item in task.params["keys"]]
-    return replace(done, changed=changed, results=results, warnings=[*warnings, *done.warnings])
+    token_warnings: list[str] = []
+    token_rows = rotation_on_tokens.run(token_items, task, state_dir, token_warnings)
+    rows = {row["key"]: row for row in token_rows}
+
+    file_items = [item for item in items if item["key"] not in rows]
+    file_result = _run_on_files(task, file_items, state_dir)
+    for row in file_result.results:
+        rows[row["key"]] = row
+
+    changed = file_result.changed
+    if not changed and task.step != protocol.LOOK.name:
+        changed = any(cast(protocol.Row, row)["changed"] for row in rows.values())
+    results = [rows[item["key"]] for item in items]
+    return replace(file_result, changed=changed, results=results, warnings=[*token_warnings, *file_result.warnings])
 
 
 def _run_on_files(
@@ -135,61 +141,89 @@ def _run_on_files(
     keys = [_look(item, state_dir) for item in items]
     if len({key.path for key in keys}) != len(keys):
         raise OptionError("keys: two items name the same file; name it once")
+
     warnings: list[str] = []
     if task.step == protocol.LOOK.name:
-        return FlowResult(False, [_make_row(key, state_dir, warnings) for key in keys], warnings=warnings)
+        inspection_rows = [_make_row(key, state_dir, warnings) for key in keys]
+        return FlowResult(False, inspection_rows, warnings=warnings)
+
     if task.step == protocol.SWITCH.name:
         for key in keys:
             _check_may_switch(key, state_dir, task.read_relay(protocol.SWITCH)["confirmed"])
-        return FlowResult(True, [_switch(key, state_dir, warnings) for key in keys], warnings=warnings)
+        rows = [_switch(key, state_dir, warnings) for key in keys]
+        return FlowResult(True, rows, warnings=warnings)
+
     if task.step == protocol.ANNOUNCED.name:
         for key in keys:
             _require_whole(key)
         request = task.read_relay(protocol.ANNOUNCED)
         rows = [_finish(key, state_dir, request["recorded"], warnings) for key in keys]
         return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
+
     raise OptionError("step: this module is called by its action plugin only")
 
 
 def _look(item: protocol.KeyItem, state_dir: str) -> _Key:
     path = reference.parse_path(item["key"]).path
-    passphrase = item["passphrase"]
     if os.path.islink(path):
         raise FileError(
             f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the file itself"
         )
-    now, coming = (read_facts(each, passphrase) for each in (path, names.next_of(names.aside(item, "key"))))
-    if now and now.container == "pkcs12" and (not key_bundles.is_wanted(item) or _may_encrypt(now, item)):
+
+    next_path = rotation_files.next_of(rotation_files.aside(item, "key"))
+    current = read_facts(path, item["passphrase"])
+    successor = read_facts(next_path, item["passphrase"])
+    if current and current.container == "pkcs12" and (not key_bundles.is_wanted(item) or _may_encrypt(current, item)):
         raise OptionError(
             f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
             "same path"
         )
-    problem = rotation_certificates.find_problem(item) if coming else None
-    return _Key(item, path, now, coming, names.read_begun(state_dir, path), problem)
+
+    problem = rotation_certificates.find_problem(item) if successor else None
+    pending = rotation_files.read_begun(state_dir, path)
+    return _Key(item, path, current, successor, pending, problem)
 
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
-    if key.item["rotation_dir"] and os.path.lexists(stray := names.next_of(key.path)):
+    stray_path = rotation_files.next_of(key.path)
+    if key.item["rotation_dir"] and os.path.lexists(stray_path):
         warnings.append(
-            f"{stray}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"
+            f"{stray_path}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"
         )
-    receipt = _receipts.read_receipt(state_dir, key.next.key_id) if key.next else None
+
+    next_key_id = None
+    next_receipt = None
+    if key.next:
+        next_key_id = key.next.key_id
+        next_receipt = _receipts.read_receipt(state_dir, next_key_id)
+    archived = predecessors.read_sealed_key(key.now, state_dir)
+
+    key_id = None
+    algorithm = None
+    modified = None
+    usage = key.item["usage"]
+    if key.now:
+        key_id = key.now.key_id
+        algorithm = key.now.algorithm
+        modified = rotation_files.read_modified(key.path)
+        usage = _find_usage(key.now, key.item)
+
     return {
-        "archived": predecessors.read_sealed_key(key.now, state_dir),
+        "archived": archived,
         "key": key.item["key"],
         "next": key.next_path,
         "state": key.state,
         "problem": key.problem,
-        "key_id": key.now.key_id if key.now else None,
-        "algorithm": key.now.algorithm if key.now else None,
-        "usage": _find_usage(key.now, key.item) if key.now else key.item["usage"],
-        "modified": names.read_modified(key.path) if key.now else None,
-        **rotation_certificates.describe_current(key.item, key.now.key_id if key.now else None, state_dir),
+        "key_id": key_id,
+        "algorithm": algorithm,
+        "usage": usage,
+        "modified": modified,
+        **rotation_certificates.describe_current(key.item, key_id, state_dir),
         "foreign": key.now is not None and key.now.bound_usage is None,
         "begun": key.begun is not None,
         "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
-        "next_key_id": key.next.key_id if key.next else None,
-        "next_archived": receipt.sealed_key if receipt else None,
+        "next_key_id": next_key_id,
+        "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": bool(key.next and key.item["archive"] and _may_encrypt(key.next, key.item)),
         "old": list(predecessors.make_rows(key.path, key.item, state_dir, warnings)),
     }
@@ -219,10 +253,13 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -
         raise KeyExists(
             f"{key.next_path}: is a copy of the current key {key.path}, not a successor; remove this copy and run again"
         )
+
     load_sound(key.next_path, key.item["passphrase"])
-    safe_files.needs_attributes(*_choose_attributes(key))
+    next_file, mode, owner, group = _choose_attributes(key)
+    safe_files.needs_attributes(next_file, mode, owner, group)  # raises if this process may not set them
     if not key_bundles.is_wanted(key.item) and certificate_files.read_own(key.path, key.now.key_id, None):
         raise OptionError(f"{key.path}: it also holds the certificate, which would be lost; give it as certificate")
+
     if _may_encrypt(key.next, key.item) and key.item["archive"]:
         receipt = _receipts.read_receipt(state_dir, key.next.key_id)
         if receipt is None or confirmed.get(key.next.key_id) != receipt.sealed_key:
@@ -233,36 +270,44 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -
 
 
 def _switch(key: _Key, state_dir: str, warnings: list[str]) -> protocol.Row:
-    begun = key.begun
-    successor_of_successor = key.switched and key.next is not None
+    pending = key.begun
     if not key.switched:
         if key.now is None or key.next is None or key.problem:
             return _make_row_of_switch(key, key.state, False)
-        begun = names.Begun(key.path, key.next.key_id, key.now.key_id)
-        rotation_certificates.convert_next(key.item, begun.key_id)
+        old_key_id = key.now.key_id
+        pending = rotation_files.Begun(key.path, key.next.key_id, old_key_id)
+        rotation_certificates.convert_next(key.item, pending.key_id)
         warnings += rotation_certificates.warn_of_dropped_names(key.item)
+
         if key_bundles.is_wanted(key.item):  # 0
-            rotation_certificates.bundle_next(key.item, key.now.key_id)
+            rotation_certificates.bundle_next(key.item, old_key_id)
         else:
             _keep_encoding(key)
+
         _protect(key)  # 1
-        rotation_notes.add(state_dir, key.path, key.now.key_id, {old[-16:] for old, dummy in names.list_olds(key.item)})
-        names.write_begun(state_dir, begun)
-        names.keep(key.path, key.locate_old(key.now.key_id))  # 2
-        names.keep_public(key.item, key.now.key_id)
-        names.move(key.next_path, key.path)  # 3
-    if not successor_of_successor:
-        names.move_public(key.item)
-    return _make_row_of_switch(key, "switched", True, begun)
+        short_key_ids = {path[-16:] for path, _base_path in rotation_files.list_olds(key.item)}
+        rotation_notes.add(state_dir, key.path, old_key_id, short_key_ids)
+        rotation_files.write_begun(state_dir, pending)
+
+        rotation_files.keep(key.path, key.locate_old(old_key_id))  # 2
+        rotation_files.keep_public(key.item, old_key_id)
+
+        rotation_files.move(key.next_path, key.path)  # 3
+
+    # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
+    has_further_successor = key.switched and key.next is not None
+    if not has_further_successor:
+        rotation_files.move_public(key.item)
+    return _make_row_of_switch(key, "switched", True, pending)
 
 
 def _keep_encoding(key: _Key) -> None:
     """A service that reads DER gets DER."""
-    old, new = (safe_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
+    old = safe_files.read_existing(key.path, KEY_FILE_LIMIT)
+    new = safe_files.read_existing(key.next_path, KEY_FILE_LIMIT)
     if old and new and not pem.looks_like_pem(old.content) and pem.looks_like_pem(new.content):
-        safe_files.replace_all(
-            [safe_files.NewFile(key.next_path, pem.read_private_key_block(new.content).content)], [new]
-        )
+        der = pem.read_private_key_block(new.content).content
+        safe_files.replace_all([safe_files.NewFile(key.next_path, der)], [new])
 
 
 def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
@@ -272,35 +317,49 @@ def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | N
         OptionError: the item's mode does not fit a key file.
         FileError: a file cannot be read, or is gone.
     """
-    old, coming = (safe_files.read_existing(path, KEY_FILE_LIMIT) for path in (key.path, key.next_path))
-    if old is None or coming is None:
+    old = safe_files.read_existing(key.path, KEY_FILE_LIMIT)
+    new = safe_files.read_existing(key.next_path, KEY_FILE_LIMIT)
+    if old is None or new is None:
         raise FileError(f"{key.path}: another process has removed the key or its successor; run again")
     mode = read_mode(key.item["mode"]) if key.item["mode"] else None
     protection = choose_next_protection(old, mode, key.item["owner"], key.item["group"])
-    return coming, protection["mode"], protection["owner"], protection["group"]
+    return new, protection["mode"], protection["owner"], protection["group"]
 
 
 def _protect(key: _Key) -> None:
     """Before the successor has its name, so that at no moment a service cannot read its key."""
-    attributes = _choose_attributes(key)
-    if safe_files.needs_attributes(*attributes) or names.is_ours(attributes[0]):
-        safe_files.set_attributes(*attributes, like=key.path)
-    for option in names.list_public(key.item):
-        next_path = names.next_of(names.aside(key.item, option))
-        if not rotation_certificates.has_challenge_password(next_path):  # the old file may be readable by everybody
-            names.protect_next(names.get_path(key.item, option), next_path)
+    next_file, mode, owner, group = _choose_attributes(key)
+    if safe_files.needs_attributes(next_file, mode, owner, group) or rotation_files.is_ours(next_file):
+        safe_files.set_attributes(next_file, mode, owner, group, like=key.path)
+
+    for option in rotation_files.list_public(key.item):
+        next_path = rotation_files.next_of(rotation_files.aside(key.item, option))
+        if not rotation_certificates.has_challenge_password(next_path):  # the old file may be world-readable
+            rotation_files.protect_next(rotation_files.get_path(key.item, option), next_path)
 
 
-def _make_row_of_switch(key: _Key, state: str, changed: bool, begun: names.Begun | None = None) -> protocol.Row:
+def _make_row_of_switch(
+    key: _Key, state: str, changed: bool, pending: rotation_files.Begun | None = None
+) -> protocol.Row:
+    key_id = None
+    old_key_id = None
+    old_path = None
+    if pending:
+        key_id = pending.key_id
+        old_key_id = pending.old_key_id
+        old_path = key.locate_old(old_key_id)
+    elif key.now:
+        key_id = key.now.key_id
+
     return {
         "key": key.item["key"],
         "state": state,
         "changed": changed,
         "problem": key.problem,
         "certificate": key.item["certificate"],
-        "key_id": begun.key_id if begun else key.now.key_id if key.now else None,
-        "old_key_id": begun.old_key_id if begun else None,
-        "old": key.locate_old(begun.old_key_id) if begun else None,
+        "key_id": key_id,
+        "old_key_id": old_key_id,
+        "old": old_path,
     }
 
 
@@ -310,42 +369,48 @@ def _require_whole(key: _Key) -> None:
         load_sound(key.path, key.item["passphrase"])
 
 
-def _finish(key: _Key, state_dir: str, recorded: list[str], warnings: list[str]) -> protocol.Row:
+def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
     if key.begun is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
-    old = key.locate_old(key.begun.old_key_id)
-    facts = read_facts(old, key.item["passphrase"])
-    reason = _find_reason_to_keep(key, facts, state_dir, recorded)
+
+    old_path = key.locate_old(key.begun.old_key_id)
+    facts = read_facts(old_path, key.item["passphrase"])
     if facts is not None:
-        reason = reason or _remove_signing_key(key, facts, state_dir)
+        reason = _find_reason_to_keep(key, facts, state_dir, archived_ids)
+        if reason is None:
+            reason = _remove_signing_key(key, facts, state_dir)
         if reason and not _may_encrypt(facts, key.item):
-            warnings.append(f"{old}: the old key is kept, although it is declared as a signing key: {reason}")
-    names.forget(state_dir, key.path)
-    return {**_make_row_of_switch(key, "current", True, key.begun), "old": old if os.path.lexists(old) else None}
+            warnings.append(f"{old_path}: the old key is kept, although it is declared as a signing key: {reason}")
+    rotation_files.forget(state_dir, key.path)
+
+    row = _make_row_of_switch(key, "current", True, key.begun)
+    row["old"] = old_path if os.path.lexists(old_path) else None
+    return row
 
 
 def _remove_signing_key(key: _Key, facts: KeyFacts, state_dir: str) -> str | None:
     """Remove a replaced key and its CSR; or keep both, and return why the key may have encrypted data."""
-    old = key.locate_old(facts.key_id)
-    removal = predecessors.inspect_removal(facts, old, key.item, state_dir)
+    old_path = key.locate_old(facts.key_id)
+    removal = predecessors.inspect_removal(facts, old_path, key.item, state_dir)
     if removal.needs_archive:
         return removal.reason
+
     permit = key_removal.authorize(removal, confirmed={})
     # Its certificate stays: it is public, and verifies what the key has signed.
     if key.item["request"]:
         safe_files.remove(key.locate_old(facts.key_id, "request"))
-    key_removal.remove_file(permit, facts, old)
+    key_removal.remove_file(permit, facts, old_path)
     return None
 
 
-def _find_reason_to_keep(key: _Key, facts: KeyFacts | None, state_dir: str, recorded: list[str]) -> str | None:
+def _find_reason_to_keep(key: _Key, facts: KeyFacts, state_dir: str, archived_ids: list[str]) -> str | None:
     """Return why this rotation may not remove the old key, whatever its usage; otherwise None."""
-    if facts is None or key.begun is None or key.now is None or facts.key_id != key.begun.old_key_id:
+    if key.begun is None or key.now is None or facts.key_id != key.begun.old_key_id:
         return "its file is missing or holds another key"
     if facts.key_id == key.now.key_id:
         return "it is the key that is in use"
     if facts.key_id not in rotation_notes.read(state_dir, key.path):
         return "this host has no record that it was replaced"
-    if facts.key_id in recorded:
+    if facts.key_id in archived_ids:
         return "the vault has an archive record of it, so it may have encrypted data"
     return None

@@ -20,15 +20,17 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report as report
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+    AppliedDecision,
     Decision,
     ExistingKey,
+    KeyStorage,
     Wish,
     add_removals,
     decide,
@@ -51,148 +53,176 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         KeyopsError: as the functions below; nothing was changed unless the disk or a token failed.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    wishes = read_wishes(task.params["keys"])  # 1
+    specs = read_wishes(task.params["keys"])  # 1
     with contextlib.ExitStack() as stack:
-        only_looks = task.check_mode or task.step == protocol.PROVE.name
-        places = _Places(wishes, state_dir, only_looks, stack)
+        read_only = task.check_mode or task.step == protocol.PROVE.name
+        storages = _Places(specs, state_dir, read_only, stack)
         if task.step == protocol.PROVE.name:
             request = task.read_relay(protocol.PROVE)
-            return FlowResult(False, [], relay=protocol.ProveReply(proofs=_prove(wishes, places, request["prove"])))
-        return _provision(task, wishes, places, state_dir)
+            proofs = _prove(specs, storages, request["prove"])
+            return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
+        return _provision(task, specs, storages, state_dir)
 
 
 def _provision(
-    task: HostTask[protocol.Options], wishes: list[Wish], places: _Places, state_dir: str
+    task: HostTask[protocol.Options], specs: list[Wish], storages: _Places, state_dir: str
 ) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
-    existing: list[ExistingKey | None] = places.each(wishes, lambda place, mine: place.survey(mine))  # 2
-    request = task.read_relay(protocol.PROVISION)
-    relay: protocol.ProvisionRequest = request if isinstance(request, dict) else {}
-    missing = [wish.key for wish, key in zip(wishes, existing) if key is None]
-    receipts, warnings = _receipts.read_all(state_dir) if missing else ([], [])
+    existing_keys = storages.find_keys(specs)  # 2
+    relay = task.read_relay(protocol.PROVISION)
+    request: protocol.ProvisionRequest = relay if isinstance(relay, dict) else {}
+
+    missing = [spec.key for spec, key in zip(specs, existing_keys) if key is None]
+    receipts: list[Receipt] = []
+    warnings: list[str] = []
+    if missing:
+        receipts, warnings = _receipts.read_all(state_dir)
     receipted = _receipts.find_expected(receipts, missing)
-    belongs = {*relay.get("belongs", ()), *receipted}
-    decisions = [decide(wish, key, places.of(wish), wish.key in belongs) for wish, key in zip(wishes, existing)]  # 3
+    expected_locations = {*request.get("belongs", ()), *receipted}
+
+    decisions = []
+    for spec, key in zip(specs, existing_keys):
+        decisions.append(decide(spec, key, storages.of(spec), spec.key in expected_locations))  # 3
     decisions = add_removals(decisions, state_dir)
     for decision in decisions:
         if decision.action not in ("none", "lose"):
-            places.of(decision.wish).check(decision)
-    question = _ask_for_locations(decisions, receipts) if relay.get("locate") else None
-    question = question or _ask_for_confirmation(decisions, task.step)  # 4
-    if question:
-        return FlowResult(False, [report.report_unchanged(decision) for decision in decisions], relay=question)
-    decisions = [_add_permit(decision, relay.get("confirmed", {})) for decision in decisions]
-    if relay.get("announce") and not task.check_mode:
-        predicted = [report.report_predicted(decision).row for decision in decisions]
-        if any(row["changed"] for row in predicted):
-            return FlowResult(False, predicted, relay=protocol.ProvisionReply(announced=True))
+            storages.of(decision.wish).check(decision)
+
+    question = None
+    if request.get("locate"):
+        question = _ask_for_locations(decisions, receipts)
+    if question is None:
+        question = _ask_for_confirmation(decisions, task.step)  # 4
+    if question is not None:
+        rows = [key_report.report_unchanged(decision) for decision in decisions]
+        return FlowResult(False, rows, relay=question)
+
+    decisions = [_add_permit(decision, request.get("confirmed", {})) for decision in decisions]
+    if request.get("announce") and not task.check_mode:
+        rows = [key_report.report_predicted(decision).row for decision in decisions]
+        if any(row["changed"] for row in rows):
+            return FlowResult(False, rows, relay=protocol.ProvisionReply(announced=True))
+
     proofs: dict[str, str] = {}
     if task.check_mode:
-        outcomes = [report.report_predicted(decision) for decision in decisions]
+        outcomes = [key_report.report_predicted(decision) for decision in decisions]
     else:
-        ends = places.each(decisions, lambda place, mine: _carry_out(place, mine, proofs))  # 5
-        outcomes = [report.report_done(decision, key) for decision, key in ends]  # 6
+        applied = storages.each(decisions, lambda storage, batch: _carry_out(storage, batch, proofs))  # 5
+        outcomes = [key_report.report_done(decision, key) for decision, key in applied]  # 6
         _release_receipts(decisions, receipts, state_dir)
     warnings += [decision.warning for decision in decisions if decision.warning]
-    warnings += places.warnings()
-    certificates = _read_certificates(decisions) if relay.get("locate") else []
-    answer = protocol.ProvisionReply()
+    warnings += storages.warnings()
+
+    reply = protocol.ProvisionReply()
     if proofs:
-        answer["proofs"] = proofs
+        reply["proofs"] = proofs
     if receipted:
-        answer["receipted"] = receipted
-    if certificates:
-        answer["certificates"] = certificates
-    return replace(report.make_result(outcomes, warnings), relay=answer or None)
+        reply["receipted"] = receipted
+    if request.get("locate"):
+        certificates = _read_certificates(decisions)
+        if certificates:
+            reply["certificates"] = certificates
+    return replace(key_report.make_result(outcomes, warnings), relay=reply or None)
 
 
 def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
     """Base64 of the certificates of the keys that stay. The vault needs them once the host is not believed."""
-    kept = [each for each in decisions if each.action in ("keep", "adjust") and each.wish.certificate]
-    if not kept:
-        return []
-    # Not at the top: many keys name no certificate.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+    certificates = []
+    for decision in decisions:
+        spec = decision.wish
+        if decision.action not in ("keep", "adjust") or not spec.certificate:
+            continue
+        # Not at the top: many keys name no certificate.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 
-    return [
-        canonical.encode(certificate.der)
-        for each in kept
-        for certificate in certificate_files.read_own(
-            each.wish.certificate, each.present_key.facts.key_id, each.wish.passphrase
-        )
-    ]
+        key_id = decision.present_key.facts.key_id
+        for certificate in certificate_files.read_own(spec.certificate, key_id, spec.passphrase):
+            certificates.append(canonical.encode(certificate.der))
+    return certificates
 
 
 def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> protocol.ProvisionReply | None:
     """Version 1 receipts name no location: any of them may be of a key that is about to be generated again."""
     usages = {decision.wish.usage for decision in decisions if decision.action == "create"}
-    present = {decision.existing.facts.key_id for decision in decisions if decision.existing}
-    unlocated = {
-        receipt.key_id: receipt.usage
-        for receipt in receipts
-        if receipt.place is None and receipt.usage in usages and receipt.key_id not in present
-    }
+    existing_ids = {decision.existing.facts.key_id for decision in decisions if decision.existing}
+    unlocated = {}
+    for receipt in receipts:
+        if receipt.place is None and receipt.usage in usages and receipt.key_id not in existing_ids:
+            unlocated[receipt.key_id] = receipt.usage
     return {"unlocated": unlocated} if unlocated else None
 
 
 def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt], state_dir: str) -> None:
     """A key that was removed or replaced on purpose is not lost. Removing a copy of it changes nothing."""
     freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none")]
-    gone = {decision.existing.facts.key_id for decision in freed if decision.existing}
-    if gone:
-        receipts = _receipts.read_all(state_dir)[0]
-    keys = {_receipts.normalize_place(decision.wish.key) for decision in freed}
-    released = [each for each in receipts if each.place in keys or (each.place is None and each.key_id in gone)]
-    _receipts.relocate(state_dir, [(receipt, "") for receipt in released])
+    destroyed_ids = {decision.existing.facts.key_id for decision in freed if decision.existing}
+    if destroyed_ids:
+        receipts, _warnings = _receipts.read_all(state_dir)
+
+    locations = {_receipts.normalize_place(decision.wish.key) for decision in freed}
+    moves = []
+    for receipt in receipts:
+        if receipt.place in locations or (receipt.place is None and receipt.key_id in destroyed_ids):
+            moves.append((receipt, ""))
+    _receipts.relocate(state_dir, moves)
 
 
 class _Places:
     """Where the keys are: in files and, only where an item names one, on tokens."""
 
-    def __init__(self, wishes: Sequence[Wish], state_dir: str, only_looks: bool, stack: contextlib.ExitStack) -> None:
-        self._files = Files(state_dir, only_looks)
+    def __init__(self, specs: Sequence[Wish], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
+        self._files = Files(state_dir, read_only)
         self._tokens = None
-        on_tokens = [wish for wish in wishes if wish.token is not None]
+        on_tokens = [spec for spec in specs if spec.token is not None]
         if on_tokens:
             # Not at the top: keys in files need nothing of tokens.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_on_tokens import Tokens
 
-            self._tokens = stack.enter_context(Tokens(on_tokens, state_dir, only_looks))
+            self._tokens = stack.enter_context(Tokens(on_tokens, state_dir, read_only))
 
-    def of(self, wish: Wish) -> Any:
-        return self._files if wish.token is None else self._tokens
+    def of(self, spec: Wish) -> KeyStorage:
+        if spec.token is None:
+            return self._files
+        return cast(KeyStorage, self._tokens)
 
     def warnings(self) -> list[str]:
         """About keys on tokens that are kept."""
         return list(self._tokens.warnings) if self._tokens else []
 
-    def each(self, items: Sequence[_Item], work: Callable[[Any, list[_Item]], Sequence[_Result]]) -> list[_Result]:
+    def find_keys(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
+        """Return the existing key for each spec."""
+        return self.each(specs, lambda storage, batch: storage.survey(batch))
+
+    def each(
+        self, items: Sequence[_Item], work: Callable[[KeyStorage, list[_Item]], Sequence[_Result]]
+    ) -> list[_Result]:
         """What ``work`` gives for each item, each place with all its items at once; wishes or decisions."""
         results: dict[int, _Result] = {}
-        for place in filter(None, (self._tokens, self._files)):
-            numbers = [number for number, item in enumerate(items) if self.of(_get_wish(item)) is place]
-            if numbers:
-                results.update(zip(numbers, work(place, [items[number] for number in numbers])))
-        return [results[number] for number in range(len(items))]
+        for storage in (self._tokens, self._files):
+            if storage is None:
+                continue
+            indexes = [index for index, item in enumerate(items) if self.of(_get_wish(item)) is storage]
+            if indexes:
+                batch_results = work(storage, [items[index] for index in indexes])
+                results.update(zip(indexes, batch_results))
+        return [results[index] for index in range(len(items))]
 
 
 def _get_wish(item: Wish | Decision) -> Wish:
     return item.wish if isinstance(item, Decision) else item
 
 
-def _carry_out(
-    place: Any, decisions: list[Decision], proofs: dict[str, str]
-) -> list[tuple[Decision, ExistingKey | None]]:
-    ends, new_proofs = place.carry_out(decisions)
+def _carry_out(storage: KeyStorage, decisions: list[Decision], proofs: dict[str, str]) -> list[AppliedDecision]:
+    applied, new_proofs = storage.carry_out(decisions)
     proofs.update(new_proofs)
-    return ends
+    return applied
 
 
-def _prove(wishes: Sequence[Wish], places: _Places, key_ids: list[str]) -> dict[str, str]:
+def _prove(specs: Sequence[Wish], storages: _Places, key_ids: list[str]) -> dict[str, str]:
     """The statements of existing keys; only the controller knows which of them it needs."""
     proofs = {}
-    for wish, key in zip(wishes, places.each(wishes, lambda place, mine: place.survey(mine))):
+    for spec, key in zip(specs, storages.find_keys(specs)):
         if key is not None and key.facts.key_id in key_ids:
-            proof = places.of(wish).prove(wish, key)
+            proof = storages.of(spec).prove(spec, key)
             if proof is not None:
                 proofs[key.facts.key_id] = canonical.encode(proof)
     return proofs
@@ -204,7 +234,11 @@ def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> pr
         return None
     if step is not None:
         raise OptionError("step: is internal and set by the collection only; leave it out")
-    unconfirmed = [_describe_removal(each.removal) for each in decisions if each.removal and each.removal.needs_archive]
+
+    unconfirmed = []
+    for decision in decisions:
+        if decision.removal and decision.removal.needs_archive:
+            unconfirmed.append(_describe_removal(decision.removal))
     return {"unconfirmed": unconfirmed} if unconfirmed else None
 
 

@@ -31,14 +31,17 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     for item in task.params["keys"]:
         if item["mode"] is not None:
-            read_mode(item["mode"])
-    results = [_mend(item, task.check_mode) for item in task.params["keys"]]
-    diff: list[Diff] = [
-        {"before_header": row["key"], "after_header": row["key"], "before": row["before"], "after": row["after"]}
-        for row in results
-        if row["changed"]
-    ]
-    return FlowResult(any(row["changed"] for row in results), results, diff)
+            read_mode(item["mode"])  # refuse an invalid mode before any file is changed
+
+    rows = []
+    diff = []
+    for item in task.params["keys"]:
+        row = _mend(item, task.check_mode)
+        rows.append(row)
+        if row["changed"]:
+            key = row["key"]
+            diff.append(Diff(before_header=key, after_header=key, before=row["before"], after=row["after"]))
+    return FlowResult(bool(diff), rows, diff)
 
 
 def _mend(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
@@ -47,8 +50,10 @@ def _mend(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
         file = safe_files.read_existing(item["key"], KEY_FILE_LIMIT)
         if file is None:
             raise FileMissing(f"{item['key']}: it does not exist")
-        row["before"] = row["after"] = _describe(file)
+        row["before"] = _describe(file)
+        row["after"] = row["before"]
         _check_key(file, item["key_id"])
+
         mode = file.mode if item["mode"] is None else read_mode(item["mode"])
         if safe_files.needs_attributes(file, mode, item["owner"], item["group"]):
             if not check_mode:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import TYPE_CHECKING, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -24,7 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     LookRow,
     PredecessorRow,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_information import (
+        AdvisedRow,
+    )
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
 
 @dataclass(frozen=True)
@@ -59,21 +65,15 @@ class Wish:
     ahead: datetime.timedelta
     now: datetime.datetime
     keep: str
-    policy: Any = field(default=None, repr=False)
+    policy: Policy | None = field(default=None, repr=False)
 
-    def is_near(self, begin: datetime.datetime, end: datetime.datetime) -> bool:
+    def is_near(self, start: datetime.datetime, end: datetime.datetime) -> bool:
         """Whether what began and ends at these moments is to be replaced."""
-        return end - min(self.ahead, (end - begin) / 3) <= self.now
+        lead_time = min(self.ahead, (end - start) / 3)
+        return end - lead_time <= self.now
 
 
-class RenewalRow(LookRow, total=False):
-    """A row of the step ``look``, with the renewal information of an ACME server if there is any."""
-
-    renewal_id: str | None
-    renew_after: datetime.datetime
-
-
-def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory, needs_revocation: bool = False) -> Row:
+def plan(row: AdvisedRow, item: KeyItem, criteria: Wish, history: KeyHistory, needs_revocation: bool = False) -> Row:
     """A row of the results.
 
     Args:
@@ -81,13 +81,19 @@ def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory, needs_
         item: the key's options.
         needs_revocation: From the verdict on the successor's certificate, if there is one.
     """
-    made = history.made.get(row["key_id"]) if row["key_id"] else None
-    since = made or (times.parse(row["modified"]) if row["modified"] else None)
-    of_key = list(_find_reasons(row, item, wish, since)) if since else []
-    of_key += ["it is banned as compromised"] if row["key_id"] in history.banned else []
-    reasons = [*of_key, *_find_reasons_of_certificate(row, item, wish)]
-    due = "renew" if item["reuse_key"] and not of_key else "due"
-    state = due if reasons and row["state"] == "current" else row["state"]
+    generation_time = _find_generation_time(row, history)
+    key_reasons: list[str] = []
+    if generation_time:
+        key_reasons.extend(_find_reasons(row, item, criteria, generation_time))
+    if row["key_id"] in history.banned:
+        key_reasons.append("it is banned as compromised")
+    reasons = [*key_reasons, *_find_reasons_of_certificate(row, item, criteria)]
+
+    state = row["state"]
+    if reasons and state == "current":
+        can_reuse_key = item["reuse_key"] and not key_reasons
+        state = "renew" if can_reuse_key else "due"
+
     return {
         "key": row["key"],
         "key_id": row["key_id"],
@@ -100,18 +106,29 @@ def plan(row: RenewalRow, item: KeyItem, wish: Wish, history: KeyHistory, needs_
         "needs_revocation": needs_revocation,
         "state": state,
         "reasons": reasons,
-        "made": times.write_time(since) if since else None,
+        "made": times.write_time(generation_time) if generation_time else None,
         "renewal_id": row.get("renewal_id"),
-        "old": [
-            {
-                "key": old["key"],
-                "key_id": old["key_id"],
-                "replaced": old["replaced"],
-                "signs": only_signs(old, history.archived),
-                "retire": _is_over(old, row, wish, history),
-            }
-            for old in row["old"]
-        ],
+        "old": [_plan_predecessor(old, row, criteria, history) for old in row["old"]],
+    }
+
+
+def _find_generation_time(row: LookRow, history: KeyHistory) -> datetime.datetime | None:
+    """Return when the key was generated according to the vault, or else its modification time on the host."""
+    if row["key_id"] and row["key_id"] in history.made:
+        return history.made[row["key_id"]]
+    if row["modified"]:
+        return times.parse(row["modified"])
+    return None
+
+
+def _plan_predecessor(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> OldKeyRow:
+    """Return an old key's result row, which states whether it is due for removal."""
+    return {
+        "key": old["key"],
+        "key_id": old["key_id"],
+        "replaced": old["replaced"],
+        "signs": only_signs(old, history.archived),
+        "retire": _is_over(old, row, criteria, history),
     }
 
 
@@ -129,25 +146,30 @@ def list_remarks(row: LookRow, history: KeyHistory) -> Iterator[str]:
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
 
 
-def _find_reasons(row: LookRow, item: KeyItem, wish: Wish, since: datetime.datetime) -> Iterator[str]:
-    if row["key_id"] in wish.key_ids:
+def _find_reasons(row: LookRow, item: KeyItem, criteria: Wish, generation_time: datetime.datetime) -> Iterator[str]:
+    if row["key_id"] in criteria.key_ids:
         yield "its key ID was named"
-    if wish.before and since < wish.before:
-        yield f"it was generated before {times.write_time(wish.before)}"
+    if criteria.before and generation_time < criteria.before:
+        yield f"it was generated before {times.write_time(criteria.before)}"
     if item["algorithm"] and item["algorithm"] != row["algorithm"]:
         yield f"its algorithm is {row['algorithm']}, and {item['algorithm']} is wanted"
-    rule = wish.policy.rule_for(row["usage"]).get("originator_usage_period") if wish.policy else None
-    if rule and wish.is_near(since, times.find_period_end(since, rule.value)):
-        end = times.write_time(times.find_period_end(since, rule.value))
-        yield f"its usage period ({rule.value}, {rule.source}) ends at {end}"
+
+    if not criteria.policy:
+        return
+    rule = criteria.policy.rule_for(row["usage"]).get("originator_usage_period")
+    if not rule:
+        return
+    period_end = times.find_period_end(generation_time, rule.value)
+    if criteria.is_near(generation_time, period_end):
+        yield f"its usage period ({rule.value}, {rule.source}) ends at {times.write_time(period_end)}"
 
 
-def _find_reasons_of_certificate(row: RenewalRow, item: KeyItem, wish: Wish) -> Iterator[str]:
+def _find_reasons_of_certificate(row: AdvisedRow, item: KeyItem, criteria: Wish) -> Iterator[str]:
     not_before = cast(str, row["not_before"])  # the host reports it together with not_after
-    if row["not_after"] and wish.is_near(times.parse(not_before), times.parse(row["not_after"])):
+    if row["not_after"] and criteria.is_near(times.parse(not_before), times.parse(row["not_after"])):
         yield f"its certificate expires at {row['not_after']}"
     renew_after = row.get("renew_after")
-    if renew_after and renew_after <= wish.now:
+    if renew_after and renew_after <= criteria.now:
         yield f"its CA asks for renewal from {times.write_time(renew_after)}"
     if row["issuer_id"] and item["issuer_id"] and row["issuer_id"] != item["issuer_id"]:
         yield f"its certificate is from the issuer {show(row['issuer_id'])}, and {item['issuer_id']} is wanted"
@@ -158,18 +180,14 @@ def may_split(planned: Row, item: KeyItem) -> bool:
     return planned["state"] == "due" and planned["usage"] not in SIGNING and not item["split_shared"]
 
 
-def hold_shared(planned: Row, others: Mapping[str, Mapping[str, str]]) -> Row:
+def hold_shared(planned: Row, keys_by_host: Mapping[str, Mapping[str, str]]) -> Row:
     """The row, with the state ``shared`` if another host uses its key.
 
     Args:
         others: by host, which archived key belongs at which path. A predecessor's path ends in its key ID.
     """
     key_id = cast(str, planned["key_id"])  # only an existing key is due
-    hosts = sorted(
-        host
-        for host, keys in others.items()
-        if any(each == key_id and f".{key_id[:16]}" not in path for path, each in keys.items())
-    )
+    hosts = sorted(host for host, keys in keys_by_host.items() if _is_in_use(key_id, keys))
     if not hosts:
         return planned
     problem = (
@@ -179,7 +197,16 @@ def hold_shared(planned: Row, others: Mapping[str, Mapping[str, str]]) -> Row:
     return {**planned, "state": "shared", "problem": problem}
 
 
-def _is_over(old: PredecessorRow, row: LookRow, wish: Wish, history: KeyHistory) -> bool:
+def _is_in_use(key_id: str, key_ids_by_path: Mapping[str, str]) -> bool:
+    """Return whether a host has the key other than as a predecessor, whose path includes the start of its key ID."""
+    predecessor_suffix = f".{key_id[:16]}"
+    for path, expected_id in key_ids_by_path.items():
+        if expected_id == key_id and predecessor_suffix not in path:
+            return True
+    return False
+
+
+def _is_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> bool:
     """Whether a predecessor goes: one that decrypts, and whose time is over. removal_check.py must also agree.
 
     It goes only beside another key in its place, with nothing begun. One that signs never goes here: the step
@@ -187,18 +214,26 @@ def _is_over(old: PredecessorRow, row: LookRow, wish: Wish, history: KeyHistory)
     """
     if only_signs(old, history.archived) or not _is_settled(old, row):
         return False
-    return _is_time_over(old, row, wish, history)
+    return _is_time_over(old, row, criteria, history)
 
 
 def _is_settled(old: PredecessorRow, row: LookRow) -> bool:
     """Whether a rotation on that host replaced it, and its path has the key that came after it, for good."""
-    in_place = row["state"] == "current" and not row["begun"] and row["key_id"] not in (None, old["key_id"])
-    return in_place and old["replaced"] is not None
+    is_idle = row["state"] == "current" and not row["begun"]
+    has_other_key = row["key_id"] not in (None, old["key_id"])
+    return is_idle and has_other_key and old["replaced"] is not None
 
 
-def _is_time_over(old: PredecessorRow, row: LookRow, wish: Wish, history: KeyHistory) -> bool:
-    if wish.keep and old["replaced"] and times.find_period_end(times.parse(old["replaced"]), wish.keep) <= wish.now:
-        return True
-    rule = wish.policy.rule_for(row["usage"]).get("recipient_usage_period") if wish.policy else None
-    since = history.made.get(old["key_id"])
-    return bool(rule and since and times.find_period_end(since, rule.value) <= wish.now)
+def _is_time_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> bool:
+    if criteria.keep and old["replaced"]:
+        keep_until = times.find_period_end(times.parse(old["replaced"]), criteria.keep)
+        if keep_until <= criteria.now:
+            return True
+
+    if not criteria.policy:
+        return False
+    rule = criteria.policy.rule_for(row["usage"]).get("recipient_usage_period")
+    generation_time = history.made.get(old["key_id"])
+    if not rule or not generation_time:
+        return False
+    return times.find_period_end(generation_time, rule.value) <= criteria.now

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
@@ -19,15 +19,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     Row,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
-
-if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.successor_certificates import Verdict
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
 
 #: Members that are always there, and their types; and those that are a text or None.
 _LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "foreign": bool, "old": list}
 _LOOKED_TEXTS = (
-    *("key_id", "algorithm", "usage", "archived", "modified", "not_before", "not_after"),
-    *("old_key_id", "next_key_id", "next_archived", "problem", "issuer_id", "leaf"),
+    "key_id",
+    "algorithm",
+    "usage",
+    "archived",
+    "modified",
+    "not_before",
+    "not_after",
+    "old_key_id",
+    "next_key_id",
+    "next_archived",
+    "problem",
+    "issuer_id",
+    "leaf",
 )
 _OLD = {"key": str, "key_id": str, "modified": str, "signs": bool}
 _OLD_TEXTS = ("archived", "replaced")
@@ -50,7 +59,7 @@ _RowT = TypeVar("_RowT", LookRow, Row)
 class CheckedRow(LookRow, total=False):
     """A validated row of the step ``look``; a successor with a certificate has a verdict."""
 
-    verdict: Verdict
+    verdict: successor_certificates.Verdict
 
 
 def check_looked(items: Sequence[KeyItem], policy: object, reply: HostReply[LookReply, LookRow]) -> list[CheckedRow]:
@@ -66,11 +75,9 @@ def check_looked(items: Sequence[KeyItem], policy: object, reply: HostReply[Look
 def _add_verdict(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> CheckedRow:
     if row["state"] != "ready" or not item["certificate"]:
         return {**row}
-    # Not at the top: most runs have no successor.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
-
     verdict = successor_certificates.validate(policy, reply, item, row)
-    return {**row, "state": "waiting" if verdict.problem else "ready", "problem": verdict.problem, "verdict": verdict}
+    state = "waiting" if verdict.problem else "ready"
+    return {**row, "state": state, "problem": verdict.problem, "verdict": verdict}
 
 
 def check_switched(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
@@ -92,19 +99,24 @@ def get_key_ids(row: Row) -> tuple[str, str]:
     return cast(str, row["key_id"]), cast(str, row["old_key_id"])
 
 
-def _check_rows(items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check: Callable[[Any], None]) -> list[_RowT]:
+def _check_rows(
+    items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check_row: Callable[[Any], None]
+) -> list[_RowT]:
     with checked_form("its keys"):
         for row in reply.results:
-            check(row)
-        if [row["key"] for row in reply.results] != [item["key"] for item in items]:
+            check_row(row)
+        reported_keys = [row["key"] for row in reply.results]
+        requested_keys = [item["key"] for item in items]
+        if reported_keys != requested_keys:
             raise FormatError("the keys do not match the task")
     return list(reply.results)
 
 
 def _check_looked(row: Any) -> None:
     _check(row, _LOOKED, _LOOKED_TEXTS)
-    needed = _HAS.get(row["state"])
-    if needed is None or any(row[name] is None for name in needed) or (row["key_id"] and not row["modified"]):
+    required = _HAS.get(row["state"])
+    lacks_time = row["key_id"] and not row["modified"]
+    if required is None or lacks_time or any(row[name] is None for name in required):
         raise FormatError("a key's fields do not match its state")
     for old in row["old"]:
         _check(old, _OLD, _OLD_TEXTS)
@@ -112,14 +124,20 @@ def _check_looked(row: Any) -> None:
 
 def _check_switched(row: Any) -> None:
     _check(row, _SWITCHED, _SWITCHED_TEXTS)
-    if row["state"] not in _HAS or (row["changed"] and None in (row["key_id"], row["old_key_id"])):
+    lacks_key_id = row["key_id"] is None or row["old_key_id"] is None
+    if row["state"] not in _HAS or (row["changed"] and lacks_key_id):
         raise FormatError("a key's fields do not match its state")
 
 
-def _check(row: Any, fields: Mapping[str, type], texts: Iterable[str]) -> None:
-    texts = tuple(texts)
-    none = {name: "" for name in texts if isinstance(row, dict) and row.get(name, "") is None}
-    canonical.check_fields({**row, **none} if none else row, {**fields, **dict.fromkeys(texts, str)}, "a key")
+def _check(row: Any, fields: Mapping[str, type], nullable_strings: Iterable[str]) -> None:
+    types = dict(fields)
+    without_none = dict(row) if isinstance(row, dict) else row
+    for name in nullable_strings:
+        types[name] = str
+        if isinstance(row, dict) and name in row and row[name] is None:
+            without_none[name] = ""
+    canonical.check_fields(without_none, types, "a key")
+
     for name in _DIGESTS:
         if row.get(name) is not None:
             check_digest(row[name])

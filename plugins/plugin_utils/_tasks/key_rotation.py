@@ -47,14 +47,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     if task.params["state"] == "announced":
         return _announce(task, reply, rows)
+
     verdicts = {row["key"]: row["verdict"] for row in rows if "verdict" in row}
-    relayed = {
-        key: protocol.CertificateVerdict(digest=verdict.digest, problem=verdict.problem)
-        for key, verdict in verdicts.items()
-    }
-    result = _switch(task, reply, rows, relayed)
-    warnings = [*(result.get("warnings") or []), *(text for verdict in verdicts.values() for text in verdict.warnings)]
-    refused = [verdict.problem for verdict in verdicts.values() if verdict.problem]
+    verdicts_for_host = {}
+    for key, verdict in verdicts.items():
+        verdicts_for_host[key] = protocol.CertificateVerdict(digest=verdict.digest, problem=verdict.problem)
+    result = _switch(task, reply, rows, verdicts_for_host)
+
+    warnings = list(result.get("warnings") or [])
+    refused = []
+    for verdict in verdicts.values():
+        warnings.extend(verdict.warnings)
+        if verdict.problem:
+            refused.append(verdict.problem)
     return {**result, "refused_certificates": refused, "warnings": warnings}
 
 
@@ -64,67 +69,103 @@ def _switch(
     rows: list[CheckedRow],
     verdicts: dict[str, protocol.CertificateVerdict],
 ) -> TaskResult:
-    coming = [row for row in rows if row["state"] == "ready"]
-    going = [row for row in rows if row["state"] in ("ready", "switched")]
-    diff = [_diff(row["key"], row["key_id"], row["next_key_id"]) for row in coming]
-    if task.vault and going and not task.check_mode:
+    ready = [row for row in rows if row["state"] == "ready"]
+    to_switch = [row for row in rows if row["state"] in ("ready", "switched")]
+    diff = [_diff(row["key"], row["key_id"], row["next_key_id"]) for row in ready]
+    if task.vault and to_switch and not task.check_mode:
         task.vault.require_writable()
-    with task.log.refusals_recorded("rotate", [get_next_key_id(row) for row in coming]):
-        walked = _walk(
-            task, (key_id for row in going for key_id in (row["key_id"], row["next_key_id"], row["old_key_id"]))
-        )
-        bans.refuse(task.vault, {row["next"]: get_next_key_id(row) for row in coming})
+
+    key_ids = []
+    for row in to_switch:
+        key_ids += [row["key_id"], row["next_key_id"], row["old_key_id"]]
+
+    with task.log.refusals_recorded("rotate", [get_next_key_id(row) for row in ready]):
+        revisions = _walk(task, key_ids)
+        bans.refuse(task.vault, {row["next"]: get_next_key_id(row) for row in ready})
         if task.vault and not task.check_mode:
-            known = (key_notes.parse_certificate(task.host, row["verdict"].der) for row in coming if "verdict" in row)
-            key_notes.add_certificates(task.vault, filter(None, known))
-        confirmed = _confirm(task, [row for row in coming if row["needs_archive"]], walked)
-        if task.check_mode or not going:
-            return {**reply.raw, "changed": bool(going), "results": [_predict(row) for row in rows], "diff": diff}
-        done = task.call(protocol.SWITCH, protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts))
-        results = rotation_rows.check_switched(task.params["keys"], done)
+            _store_certificates(task, ready)
+        confirmed = _confirm(task, [row for row in ready if row["needs_archive"]], revisions)
+
+        if task.check_mode or not to_switch:
+            predicted = [_predict(row) for row in rows]
+            return {**reply.raw, "changed": bool(to_switch), "results": predicted, "diff": diff}
+        switch_reply = task.call(protocol.SWITCH, protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts))
+        results = rotation_rows.check_switched(task.params["keys"], switch_reply)
+
     # Also when an earlier run was killed before its event: one too many is better than none.
     changed = [row for row in results if row["changed"]]
-    result = {**done.raw, "changed": bool(changed), "results": results, "diff": diff}
+    result = {**switch_reply.raw, "changed": bool(changed), "results": results, "diff": diff}
     if task.vault and changed:
-        task.log.write("rotate", "success", _list_replacements(task, changed, walked))
+        task.log.write("rotate", "success", _list_replacements(task, changed, revisions))
         key_notes.add_replacements(task.vault, task.host, changed)
-        result["warnings"] = [*done.warnings, *_note_places(task, changed)]
+        location_warnings = _note_places(task, changed)
+        result["warnings"] = [*switch_reply.warnings, *location_warnings]
     return result
+
+
+def _store_certificates(task: ControllerTask[protocol.Options], rows: Iterable[CheckedRow]) -> None:
+    """Store the validated certificates of the successor keys in the vault."""
+    certificates = []
+    for row in rows:
+        if "verdict" in row:
+            certificate = key_notes.parse_certificate(task.host, row["verdict"].der)
+            if certificate:
+                certificates.append(certificate)
+    key_notes.add_certificates(task.vault, certificates)
 
 
 def _announce(task: ControllerTask[protocol.Options], reply: _LookReply, rows: list[CheckedRow]) -> TaskResult:
     switched = [row for row in rows if row["state"] == "switched"]
-    replaced = [(old, row["key"]) for row in switched for old in row["old"] if old["key_id"] == row["old_key_id"]]
-    walked = _walk(task, (old["key_id"] for old, dummy in replaced))
-    archived = frozenset(key_id for key_id, series in walked.items() if series)
-    gone = [(old, key) for old, key in replaced if only_signs(old, archived) and old["replaced"]]
-    diff = [_diff(old["key"], old["key_id"], None) for old, dummy in gone]
+    replaced = []
+    for row in switched:
+        for old in row["old"]:
+            if old["key_id"] == row["old_key_id"]:
+                replaced.append((old, row["key"]))
+    revisions = _walk(task, [old["key_id"] for old, _location in replaced])
+    archived = frozenset(key_id for key_id, series in revisions.items() if series)
+
+    diff = []
+    destructions = []
+    for old, location in replaced:
+        if only_signs(old, archived) and old["replaced"]:
+            diff.append(_diff(old["key"], old["key_id"], None))
+            destructions.append((old["key_id"], f"destroyed: {location}"))
+
     if task.check_mode or not switched:
-        return {**reply.raw, "changed": bool(switched), "results": [_predict(row) for row in rows], "diff": diff}
-    if task.vault and gone:  # the event comes first
-        destroyed = [(old["key_id"], f"destroyed: {key}") for old, key in gone]
-        task.log.write("rotate", "success", host_claims.list_event_keys(task.vault, task.host, destroyed, walked))
-    done = task.call(protocol.ANNOUNCED, protocol.AnnouncedRequest(recorded=sorted(archived)))
-    return {**done.raw, "results": rotation_rows.check_switched(task.params["keys"], done), "diff": diff}
+        predicted = [_predict(row) for row in rows]
+        return {**reply.raw, "changed": bool(switched), "results": predicted, "diff": diff}
+
+    if task.vault and destructions:  # the event is written before the keys are destroyed
+        event_keys = host_claims.list_event_keys(task.vault, task.host, destructions, revisions)
+        task.log.write("rotate", "success", event_keys)
+    final_reply = task.call(protocol.ANNOUNCED, protocol.AnnouncedRequest(recorded=sorted(archived)))
+    results = rotation_rows.check_switched(task.params["keys"], final_reply)
+    return {**final_reply.raw, "results": results, "diff": diff}
 
 
 def _walk(task: ControllerTask[protocol.Options], key_ids: Iterable[str | None]) -> Walked:
     """The revisions of these keys; none without a vault."""
-    return records.walk(task.vault, sorted({key_id for key_id in key_ids if key_id})) if task.vault else {}
+    if not task.vault:
+        return {}
+    unique_ids = {key_id for key_id in key_ids if key_id}
+    return records.walk(task.vault, sorted(unique_ids))
 
 
 def _confirm(
-    task: ControllerTask[protocol.Options], rows: Sequence[protocol.LookRow], walked: Walked
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.LookRow], revisions: Walked
 ) -> dict[str, str]:
     """By key ID the sealed key of each successor's archive, confirmed by the vault and named by the host's receipt."""
     if not rows:
         return {}
     if task.vault is None:
+        locations = ", ".join(row["next"] for row in rows)
         raise NotArchivedRefused(
-            f"{', '.join(row['next'] for row in rows)}: a new nonsigning key is activated only after its archive is "
-            "confirmed; set vault:, or archive: false for keys that are not archived"
+            f"{locations}: a new nonsigning key is activated only after its archive is confirmed; set vault:, or "
+            "archive: false for keys that are not archived"
         )
-    require_archived(rows, confirmed_archives.read(task.vault, [get_next_key_id(row) for row in rows], walked))
+
+    key_ids = [get_next_key_id(row) for row in rows]
+    require_archived(rows, confirmed_archives.read(task.vault, key_ids, revisions))
     # require_archived has refused any successor without a receipt.
     return {get_next_key_id(row): cast(str, row["next_archived"]) for row in rows}
 
@@ -136,45 +177,62 @@ def require_archived(rows: Iterable[protocol.LookRow], archives: ConfirmedArchiv
             f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it with private_key and "
             "destroy_unarchived: true, which destroys its only usable copy, and generate another one"
         )
-    missing = [row["next"] for row in rows if not archives.include(get_next_key_id(row), row["next_archived"])]
-    if missing:
+
+    unarchived = []
+    for row in rows:
+        if not archives.include(get_next_key_id(row), row["next_archived"]):
+            unarchived.append(row["next"])
+    if unarchived:
         raise NotArchivedRefused(
-            f"{', '.join(missing)}: not archived, or this host has no receipt for it; archive it with key_archive first"
+            f"{', '.join(unarchived)}: not archived, or this host has no receipt for it; archive it with key_archive "
+            "first"
         )
 
 
-def _note_places(task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row]) -> list[str]:
+def _note_places(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row]) -> list[str]:
     """Note where the archived ones of these keys lie now, new and old; returns warnings."""
     known = lost_keys.find_belonging(task.vault, task.host, [], task.expected)
-    places = {row["key"]: get_key_ids(row)[0] for row in rows}
-    places.update({row["old"]: get_key_ids(row)[1] for row in rows if row["old"]})
-    archived = set(known.expected.values())
-    return lost_keys.note(
-        task.vault, task.host, {place: key_id for place, key_id in places.items() if key_id in archived}, known
-    )
+
+    key_ids_by_location = {}
+    for row in rows:
+        new_key_id, _old_key_id = get_key_ids(row)
+        key_ids_by_location[row["key"]] = new_key_id
+    for row in rows:
+        _new_key_id, old_key_id = get_key_ids(row)
+        if row["old"]:
+            key_ids_by_location[row["old"]] = old_key_id
+
+    archived_ids = set(known.expected.values())
+    moved = {location: key_id for location, key_id in key_ids_by_location.items() if key_id in archived_ids}
+    return lost_keys.note(task.vault, task.host, moved, known)
 
 
 def _list_replacements(
-    task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row], walked: Walked
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: Walked
 ) -> list[tuple[str, str]]:
     """The pairs of an event; both keys must be this host's."""
-    own = host_claims.find_keys_of_host(
-        task.vault, task.host, (key_id for row in rows for key_id in get_key_ids(row)), walked
-    )
-    texts = [(row, f"replaces {row['old_key_id']}: {row['key']}") for row in rows]
-    return [
-        (get_key_ids(row)[0], text if set(get_key_ids(row)) <= own else host_claims.mark_claim(text))
-        for row, text in texts
-    ]
+    key_ids: list[str] = []
+    for row in rows:
+        key_ids.extend(get_key_ids(row))
+    own_ids = host_claims.find_keys_of_host(task.vault, task.host, key_ids, revisions)
+
+    replacements = []
+    for row in rows:
+        new_key_id, old_key_id = get_key_ids(row)
+        text = f"replaces {old_key_id}: {row['key']}"
+        if new_key_id not in own_ids or old_key_id not in own_ids:
+            text = host_claims.mark_claim(text)
+        replacements.append((new_key_id, text))
+    return replacements
 
 
 def _predict(row: protocol.LookRow) -> protocol.Row:
     """A row of the results from what the host has, before anything is done."""
-    changes = row["state"] in ("ready", "switched")
+    will_change = row["state"] in ("ready", "switched")
     return {
         "key": row["key"],
-        "state": "switched" if changes else row["state"],
-        "changed": changes,
+        "state": "switched" if will_change else row["state"],
+        "changed": will_change,
         "problem": row["problem"],
         "key_id": row["next_key_id"] or row["key_id"],
         "old_key_id": None,
@@ -183,5 +241,5 @@ def _predict(row: protocol.LookRow) -> protocol.Row:
     }
 
 
-def _diff(path: str, before: str | None, after: str | None) -> Diff:
-    return Diff(before_header=path, after_header=path, before={"key_id": before}, after={"key_id": after})
+def _diff(location: str, before: str | None, after: str | None) -> Diff:
+    return Diff(before_header=location, after_header=location, before={"key_id": before}, after={"key_id": after})

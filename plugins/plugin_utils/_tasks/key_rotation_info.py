@@ -13,7 +13,7 @@ from __future__ import annotations
 import datetime
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, cast
+from typing import TYPE_CHECKING, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
@@ -34,12 +34,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import l
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import (
     KeyHistory,
-    RenewalRow,
     Wish,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_information import (
+        AdvisedRow,
+    )
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
 #: Whoever gave the moment ``before`` may have another clock; so long it is waited for.
 _CLOCKS_DIFFER = datetime.timedelta(seconds=5)
@@ -47,52 +52,65 @@ _CLOCKS_DIFFER = datetime.timedelta(seconds=5)
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of key_rotation_info."""
-    wish = _read_wish(task)
+    criteria = _read_wish(task)
     host_states.require_in_service(task.vault, task.host)
     reply = task.call(LOOK, None)
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
         raise explain_missing(task.vault.place.partition(" ")[2])
+
     history = _read_history(task, rows)
-    advised, unanswered = _ask_acme_servers(task, rows, wish)
-    refused = {row["key"] for row in rows if "verdict" in row and row["verdict"].needs_revocation}
-    results = [
-        rotation_decisions.plan(row, item, wish, history, needs_revocation=row["key"] in refused)
-        for row, item in zip(advised, task.params["keys"])
-    ]
+    advised_rows, acme_warnings = _ask_acme_servers(task, rows, criteria)
+    to_revoke = {row["key"] for row in rows if "verdict" in row and row["verdict"].needs_revocation}
+    results = []
+    for advised, item in zip(advised_rows, task.params["keys"]):
+        needs_revocation = advised["key"] in to_revoke
+        results.append(rotation_decisions.plan(advised, item, criteria, history, needs_revocation=needs_revocation))
     results = _hold_shared(task, results, history)
-    remarks = [text for row in rows for text in rotation_decisions.list_remarks(row, history)]
-    remarks += _keep_unrecoverable(task, rows, results)
-    result = {**reply.raw, "changed": False, "results": results, "lost": _describe_lost(task, reply, results)}
-    result["key_ids"] = _find_named(task, reply, rows, sorted(wish.key_ids))
-    warnings = [*reply.warnings, *remarks, *unanswered]
-    return {**result, "warnings": warnings} if warnings else result
+
+    warnings = list(reply.warnings)
+    for row in rows:
+        warnings.extend(rotation_decisions.list_remarks(row, history))
+    warnings += _keep_unrecoverable(task, rows, results)
+    warnings += acme_warnings
+
+    result = {**reply.raw, "changed": False, "results": results}
+    result["lost"] = _describe_lost(task, reply, results)
+    result["key_ids"] = _find_named(task, reply, rows, sorted(criteria.key_ids))
+    if warnings:
+        result["warnings"] = warnings
+    return result
 
 
 def _ask_acme_servers(
-    task: ControllerTask[protocol.Options], rows: Sequence[LookRow], wish: Wish
-) -> tuple[Sequence[RenewalRow], list[str]]:
+    task: ControllerTask[protocol.Options], rows: Sequence[LookRow], criteria: Wish
+) -> tuple[Sequence[AdvisedRow], list[str]]:
     if not any(item["acme"] for item in task.params["keys"]):
         return [{**row} for row in rows], []
     # Here, so that a play without an ACME issuer loads none of it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 
-    return renewal_information.add_windows(rows, task.params["keys"], wish.now)
+    return renewal_information.add_windows(rows, task.params["keys"], criteria.now)
 
 
 def _hold_shared(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], history: KeyHistory
 ) -> list[protocol.Row]:
-    risky = [
-        rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned
-        for row, item in zip(results, task.params["keys"])
-    ]
-    if task.vault is None or not any(risky):
+    indexes = []
+    for index, (row, item) in enumerate(zip(results, task.params["keys"])):
+        if rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned:
+            indexes.append(index)
+    if task.vault is None or not indexes:
         return results
-    hosts = set(task.hosts) - {task.host}
-    others = {host: keys for host, keys in places.find_everywhere(task.vault, hosts).items() if host in hosts}
-    return [rotation_decisions.hold_shared(row, others) if is_risky else row for row, is_risky in zip(results, risky)]
+
+    other_hosts = set(task.hosts) - {task.host}
+    expected = places.find_everywhere(task.vault, other_hosts)
+    keys_by_host = {host: keys for host, keys in expected.items() if host in other_hosts}
+    updated = list(results)
+    for index in indexes:
+        updated[index] = rotation_decisions.hold_shared(results[index], keys_by_host)
+    return updated
 
 
 def _keep_unrecoverable(
@@ -116,6 +134,7 @@ def _keep_unrecoverable(
                     is_waived=item["destroy_unarchived"],
                 )
             )
+
     refusals = removal_check.find_refusals(task.vault, task.params["recovery_groups"], removals)
     for key in refusals:
         due[key]["retire"] = False
@@ -129,14 +148,23 @@ def _find_named(
     key_ids: list[str],
 ) -> dict[str, bool]:
     """Whether each key ID exists. One that was rotated already does, so that a command can be repeated."""
-    replaced = reply.relay.get("replaced") if isinstance(reply.relay, dict) else None
-    known = {key["key_id"] for row in rows for key in _list_keys(row)}
-    known.update(map(str, replaced if isinstance(replaced, list) else ()))
-    others = [key_id for key_id in key_ids if key_id not in known]
-    if others and task.vault is not None:
-        objects = {path: key_id for key_id in others for path in (paths.record(key_id, 1), paths.signing_key(key_id))}
-        known.update(objects[path] for path in task.vault.read(objects))
-    return {key_id: key_id in known for key_id in key_ids}
+    known_ids = set()
+    for row in rows:
+        for key in _list_keys(row):
+            known_ids.add(key["key_id"])
+    replaced_ids = reply.relay.get("replaced") if isinstance(reply.relay, dict) else None
+    if isinstance(replaced_ids, list):
+        known_ids.update(str(key_id) for key_id in replaced_ids)
+
+    unknown_ids = [key_id for key_id in key_ids if key_id not in known_ids]
+    if unknown_ids and task.vault is not None:
+        key_ids_by_path = {}
+        for key_id in unknown_ids:
+            key_ids_by_path[paths.record(key_id, 1)] = key_id
+            key_ids_by_path[paths.signing_key(key_id)] = key_id
+        for path in task.vault.read(key_ids_by_path):
+            known_ids.add(key_ids_by_path[path])
+    return {key_id: key_id in known_ids for key_id in key_ids}
 
 
 def _list_keys(row: LookRow) -> list[LookRow | PredecessorRow]:
@@ -149,10 +177,14 @@ def _describe_lost(
 ) -> str | None:
     """What to do about the keys that are lost; a lost key is not rotated."""
     missing = [row["key"] for row in results if row["state"] == "missing"]
-    lost = {key: key_id for key, key_id in lost_keys.read_receipted(reply).items() if key in missing}
+    receipted = lost_keys.read_receipted(reply)
+    lost = {key: key_id for key, key_id in receipted.items() if key in missing}
     if missing and task.vault is not None:
-        lost.update(lost_keys.find_belonging(task.vault, task.host, missing, task.expected).named)
-    return lost_keys.write_message(task.vault, task.host, task.inventory, lost) if lost else None
+        expected = lost_keys.find_belonging(task.vault, task.host, missing, task.expected)
+        lost.update(expected.named)
+    if not lost:
+        return None
+    return lost_keys.write_message(task.vault, task.host, task.inventory, lost)
 
 
 def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow]) -> KeyHistory:
@@ -161,42 +193,49 @@ def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow
     Many write to the vault: what somebody else wrote of a key counts for nothing. And nothing makes a key older than
     its own file is, or it would be due for ever.
     """
-    keys = {key["key_id"]: key for row in rows for key in _list_keys(row) if key["key_id"]}
+    keys = {}
+    for row in rows:
+        for key in _list_keys(row):
+            if key["key_id"]:
+                keys[key["key_id"]] = key
     if task.vault is None or not keys:
         return KeyHistory()
+
     revisions = records.walk(task.vault, keys)
-    entries = task.vault.read(paths.signing_key(key_id) for key_id in keys)
-    moments = {
-        key_id: [
-            *_find_archived_times(revisions[key_id], task.host, key["archived"]),
-            *_read_registered_time(entries.get(paths.signing_key(key_id))),
-        ]
-        for key_id, key in keys.items()
-    }
-    # check_looked has verified that each key with an ID has a modification time.
-    made = {
-        key_id: max(min(claimed), times.parse(cast(str, keys[key_id]["modified"])))
-        for key_id, claimed in moments.items()
-        if claimed
-    }
-    return KeyHistory(
-        made, frozenset(key_id for key_id, series in revisions.items() if series), bans.find(task.vault, keys)
-    )
+    register_entries = task.vault.read(paths.signing_key(key_id) for key_id in keys)
+    generation_times = {}
+    for key_id, key in keys.items():
+        recorded_times = _find_archived_times(revisions[key_id], task.host, key["archived"])
+        recorded_times += _read_registered_time(register_entries.get(paths.signing_key(key_id)))
+        if recorded_times:
+            # check_looked has verified that each key with an ID has a modification time.
+            modified = times.parse(cast(str, key["modified"]))
+            generation_times[key_id] = max(min(recorded_times), modified)
+
+    archived = frozenset(key_id for key_id, series in revisions.items() if series)
+    return KeyHistory(generation_times, archived, bans.find(task.vault, keys))
 
 
 def _find_archived_times(
-    series: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
+    revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
 ) -> list[datetime.datetime]:
     """When the host archived a key, by the records of the archive that its receipt names."""
-    own = [revision for revision in series if isinstance(revision, Record) and revision.host == host]
-    return [times.parse(revision.created) for revision in own if revision.sealed_key == sealed_key]
+    creation_times = []
+    for revision in revisions:
+        if isinstance(revision, Record) and revision.host == host and revision.sealed_key == sealed_key:
+            creation_times.append(times.parse(revision.created))
+    return creation_times
 
 
 def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
     """The time of an entry in the register; none where it is no entry, which counts for nothing here."""
+    if not entry:
+        return []
     try:
-        value = canonical.loads(entry) if entry else None
-        return [times.parse(str(value.get("created")))] if isinstance(value, Mapping) else []
+        value = canonical.loads(entry)
+        if not isinstance(value, Mapping):
+            return []
+        return [times.parse(str(value.get("created")))]
     except FormatError:
         return []
 
@@ -214,13 +253,14 @@ def _read_wish(task: ControllerTask[protocol.Options]) -> Wish:
         if period and not times.is_period(period):
             raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")
     key_ids = frozenset(check_id(key_id, "key_ids") for key_id in params["key_ids"])
+
     return Wish(
-        key_ids,
-        before,
-        times.find_period_end(now, params["ahead"]) - now,
-        now,
-        params["keep"] or "",
-        _read_policy(task),
+        key_ids=key_ids,
+        before=before,
+        ahead=times.find_period_end(now, params["ahead"]) - now,
+        now=now,
+        keep=params["keep"] or "",
+        policy=_read_policy(task),
     )
 
 
@@ -230,17 +270,18 @@ def _read_before(text: str) -> datetime.datetime:
         before = times.parse(text)
     except FormatError as error:
         raise OptionError(f"before: {error}") from error
-    ahead = before - times.now()
-    if ahead > _CLOCKS_DIFFER:
+
+    remaining = before - times.now()
+    if remaining > _CLOCKS_DIFFER:
         raise OptionError(
             f"before: {text} is in the future (it is now {times.write_time(times.now())}), so keys would be rotated "
             "again on every run until then; specify a time in the past"
         )
-    time.sleep(max(ahead.total_seconds(), 0))
+    time.sleep(max(remaining.total_seconds(), 0))
     return before
 
 
-def _read_policy(task: ControllerTask[protocol.Options]) -> Any:
+def _read_policy(task: ControllerTask[protocol.Options]) -> Policy | None:
     if task.policy is None:
         return None
     # Here, so that a play without a policy loads none of it.

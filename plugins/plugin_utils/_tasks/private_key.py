@@ -63,18 +63,24 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [])
     if any(item["state"] == "present" for item in task.params["keys"]):
         host_states.require_in_service(task.vault, task.host)
-    keys = [item["key"] for item in task.params["keys"]]
-    expected = lost_keys.find_belonging(task.vault, task.host, keys, {} if task.vault is None else task.expected)
+
+    locations = [item["key"] for item in task.params["keys"]]
+    known = {} if task.vault is None else task.expected
+    expected = lost_keys.find_belonging(task.vault, task.host, locations, known)
     with task.log.refusals_recorded("provision", []):
         reply, expected = _change_keys(task, expected)  # 2, 3
+
     result = dict(reply.raw)
     if writes_vault:
         _register(task, reply)  # 4
         _write_event(task, reply.results, expected)  # 5
-        free = [row["key"] for row in reply.results if _is_abandoned(row)]
-        result = add_warnings(result, lost_keys.note(task.vault, task.host, dict.fromkeys(free, ""), expected))
+        freed = {row["key"]: "" for row in reply.results if _is_abandoned(row)}
+        warnings = lost_keys.note(task.vault, task.host, freed, expected)
+        result = add_warnings(result, warnings)
     if task.vault is not None:
-        result = add_warnings(result, _check_standing(task, reply))  # 6
+        warnings = _check_standing(task, reply)  # 6
+        result = add_warnings(result, warnings)
+
     lost = expected.find_lost(reply.results)
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
@@ -86,18 +92,24 @@ def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
 
 
 def _check_standing(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
-    present = {row["key"]: row["key_id"] for row in reply.results if row["key_id"] and row["state"] == "present"}
+    key_ids = {}
+    for row in reply.results:
+        if row["key_id"] and row["state"] == "present":
+            key_ids[row["key"]] = row["key_id"]
+
     if not task.check_mode:
-        texts = _get_relay(reply).get("certificates")
-        key_notes.add_certificates(task.vault, key_notes.decode_certificates(task.host, texts, set(present.values())))
+        encoded = _get_relay(reply).get("certificates")
+        certificates = key_notes.decode_certificates(task.host, encoded, set(key_ids.values()))
+        key_notes.add_certificates(task.vault, certificates)
+
     try:
-        bans.refuse(task.vault, present)
+        bans.refuse(task.vault, key_ids)
     except BannedRefused as error:
-        with task.log.refusals_recorded("provision", sorted(bans.find(task.vault, present.values()))):
-            raise HostFailed(
-                {**reply.raw, "failed": True, "msg": str(error), "error_class": "BannedRefused"}
-            ) from error
-    return key_notes.warn_of_returned(task.vault, task.host, present)
+        banned = bans.find(task.vault, key_ids.values())
+        with task.log.refusals_recorded("provision", sorted(banned)):
+            failure = {**reply.raw, "failed": True, "msg": str(error), "error_class": "BannedRefused"}
+            raise HostFailed(failure) from error
+    return key_notes.warn_of_returned(task.vault, task.host, key_ids)
 
 
 def _change_keys(
@@ -112,12 +124,14 @@ def _change_keys(
 
     items = task.params["keys"]
     warnings = policy_enforcement.check_private_key(task.policy, items)
-    announces = policy_enforcement.needs_prediction(task.policy, items)
-    reply, expected = _call_host(task, expected, {"announce": True} if announces else {})
-    if announces:
+    if policy_enforcement.needs_prediction(task.policy, items):
+        reply, expected = _call_host(task, expected, {"announce": True})
         warnings = policy_enforcement.check_private_key(task.policy, items, reply)
         if "announced" in _get_relay(reply):
             reply, expected = _call_host(task, expected, {})
+    else:
+        reply, expected = _call_host(task, expected, {})
+
     reply, expected = _confirm(task, reply, expected)
     warnings = [*warnings, *policy_enforcement.warn_of_kept_modes(task.policy, items, reply)]
     return replace(reply, raw=add_warnings(reply.raw, warnings)), expected
@@ -128,10 +142,12 @@ def _call_host(
 ) -> tuple[_Reply, lost_keys.Belonging]:
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
+
     request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.named), "locate": True}
     reply = task.call(protocol.PROVISION, request)
     if "unlocated" in _get_relay(reply):
-        expected = expected.including(lost_keys.locate(task.vault, task.host, task.params["keys"], reply))
+        located = lost_keys.locate(task.vault, task.host, task.params["keys"], reply)
+        expected = expected.including(located)
         request = {**relay, "belongs": sorted(expected.named)}
         reply = task.call(protocol.PROVISION, request)
     return reply, expected
@@ -140,7 +156,8 @@ def _call_host(
 def _confirm(
     task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.Belonging
 ) -> tuple[_Reply, lost_keys.Belonging]:
-    if unconfirmed := _read_unconfirmed(reply):
+    unconfirmed = _read_unconfirmed(reply)
+    if unconfirmed:
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
         request = protocol.ProvisionRequest(belongs=sorted(expected.named), confirmed=confirmed)
         reply = task.call(protocol.CONFIRMED, request)
@@ -164,14 +181,20 @@ def _read_unconfirmed(reply: _Reply) -> list[Removal]:
 def _write_event(
     task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row], expected: lost_keys.Belonging
 ) -> None:
-    changes = [(row["key_id"] or "", _describe_change(row, expected)) for row in rows if row["changed"]]
+    changes = []
+    for row in rows:
+        if row["changed"]:
+            changes.append((row["key_id"] or "", _describe_change(row, expected)))
     if changes:
         task.log.write("provision", "success", changes)
 
 
 def _describe_change(row: protocol.Row, expected: lost_keys.Belonging) -> str:
-    lost = expected.named.get(row["key"]) if row["action"] == "created" else None
-    return f"{row['action']}: {row['key']}" + (f" in place of the lost key {lost}" if lost else "")
+    description = f"{row['action']}: {row['key']}"
+    lost_key_id = expected.named.get(row["key"])
+    if row["action"] == "created" and lost_key_id:
+        description += f" in place of the lost key {lost_key_id}"
+    return description
 
 
 def _is_abandoned(row: protocol.Row) -> bool:
@@ -181,38 +204,41 @@ def _is_abandoned(row: protocol.Row) -> bool:
 
 def _register(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
     """Register the keys that sign; raises the alarm for those that are archived."""
-    signing = _find_signing_keys(task.params["keys"], reply.results)
-    if not signing:
+    signing_keys = _find_signing_keys(task.params["keys"], reply.results)
+    if not signing_keys:
         return
-    new = signing.keys() - signing_register.find_registered(task.vault, signing)
-    proofs = _gather_proofs(task, reply, sorted(new))
+
+    unregistered = signing_keys.keys() - signing_register.find_registered(task.vault, signing_keys)
+    proofs = _gather_proofs(task, reply, sorted(unregistered))
     now = times.write_time(times.now())
-    entries = [_make_entry(task.host, *signing[key_id], now, proof) for key_id, proof in proofs.items()]
+    entries = []
+    for key_id, proof in proofs.items():
+        row, usage = signing_keys[key_id]
+        entries.append(_make_entry(task.host, row, usage, now, proof))
     signing_register.register_and_log(task.vault, task.log, entries)
-    # An object that is no record is a squatter's, and shows nothing.
-    conflicts = [
-        key_id
-        for key_id, revisions in records.walk(task.vault, sorted(signing)).items()
-        if any(isinstance(revision, Record) for revision in revisions)
-    ]
-    if conflicts:
-        raise_alarm(task.vault, task.log, conflicts)
+
+    archived = []
+    for key_id, revisions in records.walk(task.vault, sorted(signing_keys)).items():
+        # An object that is not a valid record proves nothing: an attacker may have stored it to occupy the path.
+        if any(isinstance(revision, Record) for revision in revisions):
+            archived.append(key_id)
+    if archived:
+        raise_alarm(task.vault, task.log, archived)
 
 
 def _find_signing_keys(
     items: Iterable[protocol.KeyItem], rows: Sequence[protocol.Row]
 ) -> dict[str, tuple[protocol.Row, str]]:
     """By key ID, the row and usage of each key that signs, by its own mark or by what the user says of it."""
-    usages = [row["usage"] or item["usage"] for item, row in zip(items, rows)]
-    return {
-        row["key_id"]: (row, usage)
-        for row, usage in zip(rows, usages)
-        if row["key_id"] and row["state"] == "present" and usage is not None and usage in SIGNING_USAGES
-    }
+    signing_keys = {}
+    for item, row in zip(items, rows):
+        usage = row["usage"] or item["usage"]
+        if row["key_id"] and row["state"] == "present" and usage is not None and usage in SIGNING_USAGES:
+            signing_keys[row["key_id"]] = (row, usage)
+    return signing_keys
 
 
 def _make_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
-    # The row is of a key that exists, so it has all public facts.
     return SigningKey(
         key_id=cast(str, row["key_id"]),
         usage=usage,
@@ -230,9 +256,11 @@ def _gather_proofs(task: ControllerTask[protocol.Options], reply: _Reply, key_id
     proofs = dict(_get_relay(reply).get("proofs", {}))
     missing = [key_id for key_id in key_ids if key_id not in proofs]
     if missing:
-        proofs.update(task.call(protocol.PROVE, protocol.ProveRequest(prove=missing)).relay["proofs"])
+        proof_reply = task.call(protocol.PROVE, protocol.ProveRequest(prove=missing))
+        proofs.update(proof_reply.relay["proofs"])
     return {key_id: canonical.decode(proofs[key_id]) for key_id in key_ids if key_id in proofs}
 
 
 def _decode(pem: str) -> bytes:
-    return canonical.decode("".join(line for line in pem.splitlines() if not line.startswith("-----")))
+    lines = [line for line in pem.splitlines() if not line.startswith("-----")]
+    return canonical.decode("".join(lines))
