@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What private_key is asked for, which keys exist, and what follows: everything is decided before anything changes.
+"""Validate the options of private_key, and decide what to do with each key before anything changes.
 
-The same for keys in files and on tokens; what differs is asked of the place (keys_in_files.py, keys_on_tokens.py).
+The rules are the same for files and tokens; ``KeyStorage`` covers what differs (keys_in_files.py, keys_on_tokens.py).
 
 Invariants:
 
-- A file that cannot be read as a key is an error, whatever the options say; so is a wrong passphrase.
-- An existing key goes only where ``regenerate`` or ``state: absent`` says so, and key_removal.py permits it.
-- No other key is made in the place of a lost one, unless ``lost`` or ``regenerate`` says so.
+- A file that cannot be read as a key is an error, whatever the options are; so is a wrong passphrase.
+- An existing key is destroyed only if ``regenerate`` or ``state: absent`` requires it, and key_removal.py permits it.
+- No key is generated to replace a lost one, unless ``lost`` or ``regenerate`` requires it.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
-#: Options that only keys on tokens have, and those that only key files have; each with the values that ask for nothing.
+#: The options that apply only to tokens or only to files, each with the values that have no effect.
 _OF_TOKENS: dict[str, list[object]] = {
     "pin": [None],
     "archive": ["possible"],
@@ -54,14 +54,15 @@ _OF_FILES: dict[str, list[object]] = {"passphrase": [None], "mode": [None, "0600
 
 @dataclass(frozen=True)
 class Wish:
-    """One checked item of the option ``keys``. ``usage`` may be empty for a key that is to go.
+    """The desired state of a key: one validated item of the option ``keys``.
 
     Attributes:
-        algorithm: empty where none is named: an existing key may have any, and a new one gets the usual one.
-        path, passphrase, mode, owner, group: of a key file. None for the last three: as they are.
-        certificate: path of the key's certificate, or None; ``is_bundle`` if that is the key's own file.
-        certificates: paths of further certificates and CSRs, which are evidence if the key is removed.
-        token: of a key on a token: ``_generation.token_options.TokenWish``; None for a file.
+        usage: May be empty with ``state: absent``.
+        algorithm: If empty, an existing key may have any algorithm, and a new key gets the default.
+        mode, owner, group: None leaves the key file's value unchanged.
+        token: None for a key file.
+        certificate: The path of the key's certificate; ``is_bundle`` is true if that is the key file itself.
+        certificates: The paths of further certificates and CSRs, which are usage evidence if the key is removed.
     """
 
     key: str
@@ -83,7 +84,7 @@ class Wish:
 
     @property
     def new_algorithm(self) -> str:
-        """The algorithm of a key that is made for this wish."""
+        """The algorithm of a newly generated key."""
         return self.algorithm or USUAL[self.usage]
 
     @property
@@ -96,15 +97,12 @@ class Wish:
 
 @dataclass(frozen=True)
 class ExistingKey:
-    """A key that exists.
+    """A key that was found in a file or on a token.
 
     Attributes:
-        file: as it was read; None for a key on a token.
-        facts: of the key.
-        encrypted: whether its file is.
-        usage: bound to it or, when a tool has dropped that, stated by this host's receipt; or None.
-        receipt: this host's, or None.
-        token: the ``_tokens.key_pairs.Pair`` of a key on a token; None for a file.
+        file: None for a key on a token.
+        usage: The usage stored in the key or, if a tool has dropped that, in this host's archive receipt.
+        token: None for a key file.
     """
 
     file: safe_files.ExistingFile | None
@@ -116,7 +114,7 @@ class ExistingKey:
 
     @property
     def present_file(self) -> safe_files.ExistingFile:
-        """Its file, for what is done with files only."""
+        """The key file, for code that handles only files."""
         if self.file is None:
             raise AssertionError("only keys in files come here")
         return self.file
@@ -131,12 +129,12 @@ class ExistingKey:
 
 @dataclass(frozen=True)
 class Decision:
-    """What is to be done.
+    """The planned action for one key.
 
     Attributes:
-        action: ``create``, ``keep``, ``adjust`` (mode and owner), ``replace``, ``remove``, ``none``, or ``lose``: a key
-            belongs there that is archived and gone, so nothing is done.
-        removal, permit: for ``replace`` and ``remove``, what losing the existing key means; and that it may go.
+        action: ``create``, ``keep``, ``adjust`` (mode and owner), ``replace``, ``remove``, ``none``, or ``lose`` (an
+            archived key is expected but missing, so nothing is done).
+        removal, permit: For ``replace`` and ``remove``, the risk of destroying the existing key, and the permission.
     """
 
     wish: Wish
@@ -148,7 +146,7 @@ class Decision:
 
     @property
     def present_permit(self) -> key_removal.Permit:
-        """Return the permit, for actions that destroy the existing key."""
+        """The permit, for actions that destroy the existing key."""
         if self.permit is None:
             raise AssertionError("no key is destroyed without a permit")
         return self.permit
@@ -184,10 +182,10 @@ class KeyStorage(Protocol):
 
 
 def read_wishes(items: Sequence[KeyItem]) -> list[Wish]:
-    """The checked items of the option ``keys``.
+    """Validate the items of the option ``keys``, and return the desired state of each key.
 
     Raises:
-        OptionError: an item is wrong, or two items name the same file.
+        OptionError: An item is invalid, or two items name the same key.
     """
     specs: list[Wish] = []
     indexes: dict[object, int] = {}
@@ -208,7 +206,7 @@ def read_wishes(items: Sequence[KeyItem]) -> list[Wish]:
 
 
 def _identify_place(spec: Wish) -> object:
-    """What two items may not share. Whether two names mean one token shows when it is open."""
+    """Return a value that identifies the key's location. Two names for one token are detected only at login."""
     if spec.token is not None:
         uri = spec.token.uri
         return (uri.module_path, uri.token, uri.serial, uri.label or uri.object_id)
@@ -217,6 +215,7 @@ def _identify_place(spec: Wish) -> object:
 
 
 def _read_wish(item: KeyItem) -> Wish:
+    """Validate one item of the option ``keys``, and return the key's desired state."""
     location = reference.parse(item["key"])
     if item["state"] == "present":
         if item["usage"] is None:
@@ -258,21 +257,20 @@ def _refuse_options(item: KeyItem, options: dict[str, list[object]], kind: str) 
 
 
 def _read_token_wish(item: KeyItem, uri: TokenUri) -> TokenWish:
-    # Not at the top: keys in files need nothing of tokens.
+    # Not at the top: key files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_options
 
     return token_options.read(item, uri)
 
 
 def decide(spec: Wish, existing: ExistingKey | None, storage: KeyStorage, is_expected: bool) -> Decision:
-    """What follows from the wish and the existing key; nothing is changed yet.
+    """Choose the action that brings a key to its desired state, without changing anything.
 
     Args:
-        place: where the key is: ``Files`` or ``Tokens``.
-        belongs: whether the vault or a receipt says that an archived key belongs there.
+        is_expected: The vault or a receipt expects an archived key at this location.
 
     Raises:
-        KeyExists: there is another key, and ``regenerate`` does not allow to replace it.
+        KeyExists: The existing key differs, and ``regenerate`` does not allow replacing it.
     """
     if spec.state == "absent":
         return Decision(spec, existing, "remove" if existing else "none")
@@ -310,6 +308,7 @@ def decide(spec: Wish, existing: ExistingKey | None, storage: KeyStorage, is_exp
 
 
 def _is_replaced(regenerate: str, key_differences: Sequence[str], protection_differences: Sequence[str]) -> bool:
+    """Return whether the option ``regenerate`` requires replacing a key with these differences."""
     if regenerate == "partial_idempotence":
         return bool(key_differences)
     if regenerate == "full_idempotence":
@@ -318,7 +317,7 @@ def _is_replaced(regenerate: str, key_differences: Sequence[str], protection_dif
 
 
 def list_differences(spec: Wish, existing: ExistingKey) -> list[str]:
-    """How the key itself differs from the wish: in algorithm or usage."""
+    """Describe how the existing key's algorithm and usage differ from the desired ones."""
     differences = []
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
         differences.append(f"its algorithm is {existing.facts.algorithm}, not {spec.algorithm}")
@@ -330,7 +329,7 @@ def list_differences(spec: Wish, existing: ExistingKey) -> list[str]:
 
 
 def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision]:
-    """Return the decisions, with a ``removal`` for each one that destroys a key."""
+    """Return the decisions, adding to each one that destroys a key whether the key may have encrypted data."""
     indexes = [index for index, decision in enumerate(decisions) if decision.action in ("replace", "remove")]
     candidates = [_make_candidate(decisions[index]) for index in indexes]
     removals = key_removal.inspect(candidates, state_dir)
@@ -342,6 +341,7 @@ def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision
 
 
 def _make_candidate(decision: Decision) -> key_removal.Candidate:
+    """Describe a key that is to be destroyed, with the certificates that show how it was used."""
     spec = decision.wish
     facts = decision.present_key.facts
     certificates = list(spec.certificates)
@@ -366,5 +366,5 @@ def _make_candidate(decision: Decision) -> key_removal.Candidate:
 
 
 def relies_on_archive(decision: Decision) -> bool:
-    """Whether the decision destroys a key that must stay recoverable from its archive."""
+    """Return whether the decision destroys a key that must stay recoverable from its archive."""
     return decision.removal is not None and decision.removal.needs_archive

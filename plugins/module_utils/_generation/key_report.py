@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What private_key reports: facts of each key before and after, and never material."""
+"""Build the result of private_key: the public facts of each key before and after, never key material."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     Row,
 )
 
-#: What the result calls that which was decided.
+#: By planned action, its name in the result.
 _WORDS = {
     "create": "created",
     "keep": "kept",
@@ -61,13 +61,13 @@ class Outcome:
 
 
 def report_done(decision: Decision, current_key: ExistingKey | None) -> Outcome:
-    """The outcome of what was done; ``existing`` is the key that exists now."""
+    """Return the result row and diff of an applied decision. A removed key is described as it was."""
     described_key = decision.existing if decision.action == "remove" else current_key
     return _make_outcome(decision, _describe_key(described_key))
 
 
 def report_predicted(decision: Decision) -> Outcome:
-    """The outcome that a run without check mode would have. A key that does not exist yet has no key ID."""
+    """Return the result row and diff that applying the decision would give. A new key has no key ID yet."""
     facts = _describe_key(decision.existing)
     if decision.action in ("create", "replace", "adjust"):
         facts = _predict_facts(decision, facts)
@@ -75,6 +75,7 @@ def report_predicted(decision: Decision) -> Outcome:
 
 
 def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription:
+    """Return the public facts that the key will have after the decision is applied."""
     spec = decision.wish
     is_new = decision.action != "adjust"
     after = before.copy()
@@ -118,13 +119,13 @@ def _predict_protection(decision: Decision) -> _Protection:
 
 
 def report_unchanged(decision: Decision) -> Row:
-    """The row of a key when nothing was done yet."""
+    """Return the result row of a key whose decision has not been applied."""
     action = "none" if decision.existing is None else "keep"
     return _make_row(decision, _describe_key(decision.existing), action)
 
 
 def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
-    """The result of all keys."""
+    """Combine the rows and diffs of all keys into the module's result."""
     rows = []
     diff = []
     for outcome in outcomes:
@@ -136,6 +137,7 @@ def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[
 
 
 def _make_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
+    """Return a key's result row and both sides of its diff."""
     before = {}
     if decision.existing is not None:
         before = _show(_describe_key(decision.existing))

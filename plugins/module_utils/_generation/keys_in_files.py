@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys in files, for private_key: which exist, and how keys come and go. Each file is written whole or not at all.
+"""Find, generate, replace and remove key files for private_key.
 
-Of two runs at once, one creates a key, the other finds it.
+Each file is written completely or not at all. Of two concurrent runs, one creates a key and the other finds it.
 """
 
 from __future__ import annotations
@@ -54,18 +54,18 @@ _Result = TypeVar("_Result")
 
 
 class Files:
-    """The place of keys in files."""
+    """The ``KeyStorage`` for keys in files."""
 
     def __init__(self, state_dir: str, read_only: bool) -> None:
         self._state_dir = state_dir
         self._only_looks = read_only
 
     def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
-        """The existing key for each wish, after what killed runs left in these folders is removed.
+        """Remove the temporary files of killed runs, and return the existing key for each spec.
 
         Raises:
-            KeyUnreadable, WrongPassphrase: there is something else, or it does not open; the message names the path.
-            FileError, StateError: a file or receipt cannot be read.
+            KeyUnreadable, WrongPassphrase: A file is not a key, or cannot be decrypted; the message names the path.
+            FileError, StateError: A file or receipt cannot be read.
         """
         if not self._only_looks:
             for directory in {os.path.dirname(spec.path) for spec in specs}:
@@ -91,7 +91,7 @@ class Files:
         return ExistingKey(file, facts, encrypted, facts.bound_usage or receipt_usage, receipt)
 
     def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]:
-        """How the file protects the key, or states its usage, otherwise than wished."""
+        """Describe how the key file's format, encryption and stored usage differ from the desired ones."""
         differences = []
         if existing.usage is None:
             differences.append("its usage is unknown")
@@ -111,11 +111,11 @@ class Files:
         return differences
 
     def adjusts(self, spec: Wish, existing: ExistingKey) -> bool:
-        """Whether the file gets another mode or owner."""
+        """Return whether the key file needs another mode, owner or group."""
         return safe_files.needs_attributes(existing.present_file, spec.mode, spec.owner, spec.group)
 
     def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]:
-        """A warning that others may use the file, where the task names no mode: its mode stays."""
+        """Return a warning if other users can access the key file, and the task sets no mode to change that."""
         mode = existing.present_file.mode
         excess_permissions = mode & ~WIDEST_MODE & 0o077
         if spec.mode is not None or not excess_permissions:
@@ -126,12 +126,12 @@ class Files:
         ]
 
     def check(self, decision: Decision) -> None:
-        """Refuse what is not possible here, or would lose a key.
+        """Refuse a decision that cannot be applied, or that would lose a key.
 
         Raises:
-            FileError, KeyExists: the file cannot be written, or holds more than the key.
-            OptionError: nothing but this collection would open the new key.
-            HalvesDiffer: a key that is to go because it is archived is not the archived one.
+            FileError, KeyExists: The file cannot be written, or holds more than the key.
+            OptionError: Only this collection could decrypt the new key.
+            HalvesDiffer: A key that is to be destroyed because it is archived is not the archived key.
         """
         spec = decision.wish
         _check_keystore(decision)
@@ -155,17 +155,19 @@ class Files:
             raise KeyExists(f"{spec.key}: {error}; it is neither replaced nor removed{remedy}") from error
 
     def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None:
-        """A signing key's statement that it signs (_statements/signing_proof.py)."""
+        """Return the key's signed statement that it is a signing key (_statements/signing_proof.py)."""
         private_key = key_file.check_fully(key_bundles.load(existing.present_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
     def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
-        """Do what was decided; per key, what was done in the end and the key that exists now; and the proofs of new
-        signing keys.
+        """Generate, replace, remove and adjust key files as decided.
+
+        Returns:
+            The result of each decision, and the base64 proofs of new signing keys by key ID.
 
         Raises:
-            FileError: the disk is full or fails; every file is whole or as before.
-            KeyExists: another process has made another key meanwhile.
+            FileError: The disk is full or fails; every file is complete or unchanged.
+            KeyExists: Another process has generated a different key meanwhile.
         """
         new_keys = _make([decision for decision in decisions if decision.action in ("create", "replace")])
         preempted = _create_files([new for new in new_keys if new.decision.action == "create"])
@@ -200,13 +202,14 @@ class Files:
         return applied, proofs
 
     def _take_other_runs_key(self, spec: Wish) -> AppliedDecision:
-        """Another run was first. Its key is taken if it is what was wished for."""
+        """Keep the key that a concurrent run has created first; raise KeyExists unless it is as desired."""
         existing = self._find(spec)
         if existing is None or list_differences(spec, existing) or self.unprotected(spec, existing):
             raise KeyExists(f"{spec.key}: another process has put another key there meanwhile; run again")
         return Decision(spec, existing, "keep"), existing
 
     def _look_again(self, decision: Decision) -> ExistingKey | None:
+        """Return the key that exists after an action that generates none."""
         if decision.action == "adjust":
             return self._find(decision.wish)
         if decision.action == "remove":
@@ -216,7 +219,7 @@ class Files:
 
 @dataclass(frozen=True)
 class _New:
-    """A key that was generated, and the file that it goes to."""
+    """A generated key, and the file to write it to."""
 
     decision: Decision
     key: PrivateKey
@@ -235,12 +238,12 @@ def _describe_replacement(new: _New) -> key_removal.Replacement:
 
 
 def _compare_with_certificate(spec: Wish, existing: ExistingKey) -> str | None:
-    """Why the certificate does not confirm the declared usage of another program's key; None if it does."""
+    """Return why the certificate does not confirm the declared usage of another program's key, or None."""
     if not spec.certificate:
         return "if it has a certificate, give its path as certificate"
     if not os.path.exists(spec.certificate):
         return f"its certificate {spec.certificate} does not exist: correct the option certificate"
-    # Not at the top: keys that were generated here carry their usage.
+    # Not at the top: keys that this collection has generated store their usage.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
@@ -259,6 +262,7 @@ def _compare_with_certificate(spec: Wish, existing: ExistingKey) -> str | None:
 
 
 def _is_new_keystore(spec: Wish) -> bool:
+    """Return whether a new key would be written to a PKCS#12 file."""
     return spec.is_bundle and reference.is_stored(spec.path)
 
 
@@ -283,7 +287,10 @@ def _check_file_change(decision: Decision) -> None:
 
 
 def _check_keystore(decision: Decision) -> None:
-    """A recovery writes PEM, and nothing notices that a PKCS#12 file is lost: so no archived key lives in one."""
+    """Refuse what is not supported for a PKCS#12 keystore.
+
+    It never holds a key that can be archived: a recovery writes PEM, and nothing detects a lost keystore.
+    """
     spec = decision.wish
     existing = decision.existing
     is_keystore = existing.facts.container == "pkcs12" if existing else _is_new_keystore(spec)
@@ -310,7 +317,7 @@ def _serialize(key: PrivateKey, spec: Wish) -> bytes:
 
 
 def _require_archived_itself(decision: Decision) -> None:
-    """Archives are confirmed by key ID, which comes from the public half: the private half must be that key."""
+    """Raise HalvesDiffer if a private key to destroy does not match the public key that identifies its archive."""
     if not relies_on_archive(decision):
         return
     spec = decision.wish
@@ -324,6 +331,7 @@ def _require_archived_itself(decision: Decision) -> None:
 
 
 def _make(decisions: Sequence[Decision]) -> list[_New]:
+    """Generate and serialize a key for each decision, without writing any file."""
     specs = [decision.wish for decision in decisions]
     keys = generate([(spec.new_algorithm, spec.usage) for spec in specs])
     has_passphrases = any(spec.passphrase for spec in specs)
@@ -336,6 +344,7 @@ def _make(decisions: Sequence[Decision]) -> list[_New]:
 
 
 def _read_back(new: _New) -> AppliedDecision:
+    """Read a new key file again; raise KeyExists unless it holds the generated key."""
     spec = new.decision.wish
     file = safe_files.read_existing(spec.path)
     if file is None or file.content != new.file.content:
@@ -351,7 +360,7 @@ def _make_file(decision: Decision, content: bytes) -> safe_files.NewFile:
 
 
 def _map_all(function: Callable[[_Item], _Result], items: Sequence[_Item], has_passphrases: bool) -> list[_Result]:
-    """Apply; with passphrases on every core: they take time, in code that releases the interpreter's lock."""
+    """Apply a function to each item; with passphrases in threads, since key derivation is slow and releases the GIL."""
     if not has_passphrases:
         return [function(item) for item in items]
     with ThreadPoolExecutor(_platform.count_cores()) as pool:

@@ -2,19 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys on tokens, for private_key: which exist, and how keys come and go.
+"""Find, generate, replace and remove keys on tokens for private_key.
 
-1. Every token is found, locked for other processes, and logged in to once; its objects are read in one pass.
-2. What killed runs left is taken away: unfinished copies, parts of private keys (key_recovery was ended while the token
-   wrote one), public halves alone, and keys that are replaced already.
-3. Signing keys go to tokens that keep their promises only (``accept_findings``). Cards are not probed, since they keep
-   what is made for that: each new key is tried itself.
-4. All new keys are made first, in the session or under a label of their own. Whatever the token does not make, wrap or
-   sign shows here, before a key is changed.
-5. The request of a nonsigning key is kept in the state folder: the key never signs again (kept_requests.py). On a card
-   it never signs at all, and csr makes an unsigned request.
-6. Each pair is read back, gets its label, and only then takes the place of an old one.
-7. The labels are looked at once more: another host that shares the token holds another lock.
+1. Find and lock each token, log in once, and read its objects in one pass.
+2. Remove what killed runs have left: unfinished copies, partial private keys (key_recovery was killed while the token
+   wrote one), public keys without a private key, and keys that are already replaced.
+3. Put signing keys only on tokens that pass the probe (see ``accept_findings``). Cards are not probed, since they would
+   keep the test objects; each new key is tested instead.
+4. Generate all new keys as drafts: in the session, or under a temporary label. If the token cannot generate, wrap or
+   sign, the task fails here, before any key is changed.
+5. Store the CSR of a nonsigning key in the state directory, since the key never signs again (kept_requests.py). On a
+   card it never signs at all, and csr writes an unsigned CSR.
+6. Read each key pair back and give it its label; only then destroy the old key.
+7. Check the labels again, since another host that shares the token holds a different lock.
 """
 
 from __future__ import annotations
@@ -66,14 +66,10 @@ with contextlib.suppress(ImportError):  # opening a token reports a missing libr
 
 
 class Tokens:
-    """The place of keys on tokens; a context in which the tokens are open."""
+    """The ``KeyStorage`` for keys on tokens; a context manager that keeps the tokens open."""
 
     def __init__(self, specs: Sequence[Wish], state_dir: str, read_only: bool) -> None:
-        """
-        Args:
-            wishes: all of this task that are on tokens.
-            only_looks: change nothing: no lock, nothing taken away.
-        """
+        """Prepare the tokens of these keys; with ``read_only``, no lock is taken and nothing is removed."""
         self._state_dir = state_dir
         self._only_looks = read_only
         self._requests = KeptRequests(state_dir)
@@ -84,10 +80,10 @@ class Tokens:
         self.warnings: list[str] = []
 
     def __enter__(self) -> Tokens:
-        """Open the tokens; see OpenTokens.
+        """Lock the tokens and log in.
 
         Raises:
-            OptionError: two items name the same key, for example by the token's label and by its serial number.
+            OptionError: Two items name the same key, for example by the token's label and by its serial number.
         """
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._tokens)
@@ -100,15 +96,15 @@ class Tokens:
         return self
 
     def __exit__(self, *raised: object) -> None:
-        """Close them."""
+        """Log out and unlock the tokens."""
         self._tokens.__exit__(*raised)
 
     def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
-        """The existing key for each wish, after what killed runs left is removed.
+        """Remove the objects that killed runs have left, and return the existing key for each spec.
 
         Raises:
-            TokenAmbiguous, KeyExists: labels or IDs are not unique.
-            KeyUnreadable: the token does not show the public half of a key, or shows another one (HalvesDiffer).
+            TokenAmbiguous, KeyExists: Labels or IDs are not unique.
+            KeyUnreadable: The token reports no public key for a key, or a wrong one (HalvesDiffer).
         """
         for token in self._tokens.all:
             token.survey()
@@ -121,7 +117,7 @@ class Tokens:
         return [self._find(spec) for spec in specs]
 
     def _set_aside_parts(self, token: OpenToken) -> list[TokenObject]:
-        """Take parts of private keys under this task's labels out of what was found: nothing works with them."""
+        """Drop partly written private keys with this task's labels from ``token.objects``, and return them."""
         labels = {key.uri.label for key in token.asked}
         partial_keys = [item for item in token.objects if leftovers.is_part(item) and item.label in labels]
         token.objects = [item for item in token.objects if item not in partial_keys]
@@ -135,6 +131,7 @@ class Tokens:
         return partial_keys
 
     def _heal(self, token: OpenToken) -> None:
+        """Destroy the unfinished objects, orphaned public keys and replaced keys that killed runs have left."""
         self.warnings += token.remove_leftovers()
         private_ids = {item.object_id for item in token.objects if item.kind == "private_key"}
         ids_by_label = {}
@@ -154,7 +151,7 @@ class Tokens:
         token.objects = [item for item in token.objects if item not in obsolete]
 
     def _find_replaced(self, token: OpenToken, label: str) -> list[TokenObject]:
-        """Both halves of a key whose replacement is on the token already; forgets what was not replaced after all."""
+        """Return the objects of old keys whose replacement exists; without one, remove their marker files."""
         keys = token.private(label)
         marked = [key for key in keys if key.key_id and os.path.lexists(self._mark(key.key_id))]
         if len(keys) == len(marked):
@@ -172,7 +169,7 @@ class Tokens:
         return replaced
 
     def _mark(self, key_id: str) -> str:
-        """A file that says: this key is being replaced, and may go once there is another one with its label."""
+        """Return the path of the marker file that allows destroying a key once another key has its label."""
         return os.path.join(self._state_dir, "replaced", key_id)
 
     def _find(self, spec: Wish) -> ExistingKey | None:
@@ -201,25 +198,25 @@ class Tokens:
         return ExistingKey(None, facts, None, usage, receipt, pair)
 
     def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]:
-        """How the key's attributes are otherwise than they must be."""
+        """Describe how the key's PKCS#11 attributes differ from the required ones."""
         return token_refusals.list_unprotected(spec, existing, self._open(spec))
 
     def adjusts(self, spec: Wish, existing: ExistingKey) -> bool:
-        """Never: a key on a token cannot be changed."""
+        """Return False, since a key on a token cannot be changed."""
         return False
 
     def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]:
-        """Nothing: a key on a token has no mode."""
+        """Return no warnings, since a key on a token has no file mode."""
         return []
 
     def check(self, decision: Decision) -> None:
-        """Refuse what the token cannot do, or must not.
+        """Refuse a decision that the token cannot apply safely.
 
         Raises:
-            AlgorithmError: it makes no such keys.
-            KeyExists: the ID that was given belongs to another key.
-            UnsafeTokenRefused: it breaks promises that signing keys rely on.
-            HalvesDiffer, NotArchivedRefused: a key that is to go because it is archived is not shown to be that key.
+            AlgorithmError: The token cannot generate such keys.
+            KeyExists: The given ID belongs to another key.
+            UnsafeTokenRefused: The token does not enforce the protections that signing keys rely on.
+            HalvesDiffer, NotArchivedRefused: A key to destroy is not proven to be the archived key.
         """
         token_refusals.require_archived_itself(decision)
         spec = decision.wish
@@ -246,6 +243,7 @@ class Tokens:
             )
 
     def _check_promises(self, token: OpenToken, spec: Wish) -> None:
+        """Raise UnsafeTokenRefused if the token fails a security check that ``accept_findings`` does not list."""
         if token.facts not in self._promises:
             store_findings = not self._only_looks
             findings = read_findings(token.session, token.library, token.facts, self._state_dir, store_findings)
@@ -263,17 +261,20 @@ class Tokens:
             )
 
     def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None:
-        """A signing key's statement that it signs (_statements/signing_proof.py), signed in the token."""
+        """Return the key's signed statement that it is a signing key (_statements/signing_proof.py)."""
         with named(spec.key):
             private_key = card.make_usable(existing.token_pair.private, self._open(spec).pin)
             return signing_proof.prove(private_key, existing.facts.key_id)
 
     def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
-        """Do what was decided; per key, the key that exists now, and the proofs of new signing keys.
+        """Generate, replace and remove keys as decided.
+
+        Returns:
+            The result of each decision, and the base64 proofs of new signing keys by key ID.
 
         Raises:
-            TokenError: a token refuses, or is full. Every key is whole, or does not exist.
-            KeyExists: another host has made a key of the same label meanwhile.
+            TokenError: A token refuses, or is full; every key is complete or absent.
+            KeyExists: Another host has generated a key with the same label meanwhile.
         """
         generated: dict[Decision, ExistingKey] = {}
         with contextlib.ExitStack() as cleanup:
@@ -313,7 +314,7 @@ class Tokens:
         return token
 
     def _make_draft(self, decision: Decision, cleanup: contextlib.ExitStack) -> Draft:
-        """A new pair, which goes with ``unkept`` unless it is kept before."""
+        """Generate a provisional key pair, which ``cleanup`` destroys unless it has been made permanent."""
         spec = decision.wish
         options = spec.token_spec
         token = self._open(spec)
@@ -342,11 +343,13 @@ class Tokens:
         return draft
 
     def _choose_wrapper(self, token: OpenToken) -> Wrapper:
+        """Return the helper that wraps this token's keys, creating it on first use."""
         if token.facts not in self._wrappers:
             self._wrappers[token.facts] = Wrapper(token.session, token.facts.label)
         return self._wrappers[token.facts]
 
     def _keep_requests(self, drafts: Sequence[tuple[Decision, Draft]]) -> None:
+        """Sign and store the CSRs of new nonsigning keys, while these keys can still sign."""
         csrs = {}
         for decision, draft in drafts:
             if draft.signs:
@@ -356,6 +359,7 @@ class Tokens:
         self._requests.keep(csrs)
 
     def _put(self, decision: Decision, draft: Draft) -> ExistingKey:
+        """Make a provisional key pair permanent, and then destroy the key that it replaces."""
         old = decision.existing
         with named(decision.wish.key):
             if old is not None:
@@ -370,6 +374,7 @@ class Tokens:
             return self._describe(decision.wish, pair)
 
     def _remove(self, decision: Decision) -> None:
+        """Destroy the existing key, and remove its stored CSR."""
         with named(decision.wish.key):
             permit = decision.present_permit
             old = decision.present_key
@@ -406,5 +411,6 @@ class Tokens:
 
 
 def _take_away(draft: Draft) -> None:
+    """Destroy a provisional key pair unless it has been made permanent."""
     with contextlib.suppress(PKCS11Error):  # the next run removes what the token cannot destroy now
         draft.discard()

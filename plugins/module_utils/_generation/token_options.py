@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The options of private_key that say something of keys on tokens, checked."""
+"""Validate the options of private_key that apply to keys on tokens."""
 
 from __future__ import annotations
 
@@ -20,16 +20,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 
 @dataclass(frozen=True)
 class TokenWish:
-    """The options of an item that say something of keys on tokens.
+    """The token options of one item of ``keys``.
 
     Attributes:
-        uri: with library, token and label.
-        pin: the user PIN.
         archive: ``required``, ``possible`` or ``never``.
-        unwrap: whether it may unwrap keys into the token, too.
-        request: the options of the request of a nonsigning key, or None.
-        accept_findings: the promises that the token may break.
-        sealed: whether nobody changes it any more; a successor that signs is sealed when it takes its place.
+        unwrap: The key may also unwrap keys into the token.
+        request: The options for the CSR of a nonsigning key.
+        accept_findings: The security checks that the token may fail.
+        sealed: The key's attributes cannot be modified. A successor that signs is sealed only when it is activated.
     """
 
     uri: TokenUri
@@ -42,10 +40,10 @@ class TokenWish:
 
 
 def read(item: KeyItem, uri: TokenUri) -> TokenWish:
-    """The checked options of one item.
+    """Validate and return the token options of one item.
 
     Raises:
-        OptionError, AlgorithmError: one is wrong, or does not fit the usage.
+        OptionError, AlgorithmError: An option is invalid, or conflicts with the usage.
     """
     usage = item["usage"]
     archive = item.get("archive") or "possible"

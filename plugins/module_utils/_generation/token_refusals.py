@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What private_key looks at before, and after, keys on tokens come and go; each is a refusal, or what leads to one."""
+"""Run the checks of private_key before and after keys on tokens are generated or destroyed."""
 
 from __future__ import annotations
 
@@ -31,15 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
-#: How often the token is looked at when that fails.
+#: The number of attempts to list a token's private keys.
 _LOOKS = 5
 
 
 def list_unprotected(spec: Wish, existing: ExistingKey, token: OpenToken) -> list[str]:
-    """How the key's attributes are otherwise than they must be.
-
-    What a card's own tool has made to decrypt may unwrap as well; no card wraps anything.
-    """
+    """Describe how the key's PKCS#11 attributes differ from the required ones."""
     options = spec.token_spec
     is_archived = existing.receipt is not None
 
@@ -71,7 +68,7 @@ def list_unprotected(spec: Wish, existing: ExistingKey, token: OpenToken) -> lis
 
 
 def require_archived_itself(decision: Decision) -> None:
-    """Archives are confirmed by key ID, which comes from the public half: the private half must be that key."""
+    """Raise an error unless a private key to destroy matches the public key that identifies its archive."""
     if not relies_on_archive(decision):
         return
     key = decision.present_key
@@ -87,7 +84,7 @@ def require_archived_itself(decision: Decision) -> None:
 
 
 def check_can_archive(token: OpenToken, spec: Wish) -> None:
-    """Raise NotWrappable for a key that is to be archived, on a card: it gives no key out, and would keep the trial."""
+    """Raise NotWrappable if a key on a card must be archived: cards export no key, and would keep a test key."""
     if spec.token_spec.archive == "required" and not token.copies:
         raise NotWrappable(
             f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "
@@ -97,10 +94,10 @@ def check_can_archive(token: OpenToken, spec: Wish) -> None:
 
 
 def check_id(token: OpenToken, uri: TokenUri) -> None:
-    """Raise KeyExists unless a new key may have the label and the ID that were given for it.
+    """Raise KeyExists unless a new key may have the label and the ID in the URI.
 
     Raises:
-        OptionError: it has no label.
+        OptionError: The URI has no label.
     """
     if uri.label is None:
         raise OptionError(
@@ -119,7 +116,7 @@ def check_id(token: OpenToken, uri: TokenUri) -> None:
 
 
 def _list_private_keys(token: OpenToken) -> list[TokenObject]:
-    """Names and IDs of the token's private keys, although another host may destroy some of them meanwhile."""
+    """Return the labels and IDs of the token's private keys; retry, since another host may be destroying some."""
     for attempts_left in reversed(range(_LOOKS)):
         try:
             with libraries.token_errors(f"reading the objects of the token {token.facts.label!r}"):
@@ -132,7 +129,7 @@ def _list_private_keys(token: OpenToken) -> list[TokenObject]:
 
 
 def list_others(token: OpenToken, new_pairs: Mapping[str, tuple[Wish, Pair]]) -> list[TokenObject]:
-    """For each label of new pairs, one private key of this label that is another one."""
+    """Return other private keys that have the label of a new key pair, one for each label."""
     if not new_pairs:
         return []
     conflicts = {}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options, steps, relays and result rows of key_rotation. key_rotation_info shares the step ``look``."""
+"""Declare the options, steps, relays and result rows of key_rotation. key_rotation_info shares the inspection step."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ class LookRow(CurrentCertificate):
     archived: str | None
     #: The key file has no usage attribute, so another program generated it.
     foreign: bool
-    #: A switch has started, and has not been announced.
+    #: A switch to the successor has started, and the services have not been notified.
     begun: bool
     old_key_id: str | None
     next: str
@@ -123,7 +123,7 @@ class SuccessorCertificate(NextCertificate):
 
 
 class LookReply(TypedDict):
-    """The relay from the step ``look``."""
+    """The relay from the inspection step."""
 
     #: By key reference.
     certificates: dict[str, SuccessorCertificate]

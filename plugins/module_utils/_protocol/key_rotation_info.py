@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options and result rows of key_rotation_info. Its only step is ``LOOK`` of key_rotation."""
+"""Declare the options and result rows of key_rotation_info. Its only step is the inspection of key_rotation."""
 
 from __future__ import annotations
 
@@ -45,6 +45,7 @@ class Row(TypedDict):
     needs_revocation: bool
     state: str
     reasons: list[str]
+    #: When the key was generated.
     made: str | None
     renewal_id: str | None
     old: list[OldKeyRow]

@@ -75,7 +75,7 @@ class Row(KeyDescription):
 
 
 class UnconfirmedRemoval(TypedDict):
-    """The fields of a ``key_removal.Removal``."""
+    """A key whose archive must be confirmed before it is destroyed; the fields of a ``key_removal.Removal``."""
 
     key: str
     key_id: str
@@ -88,7 +88,7 @@ class UnconfirmedRemoval(TypedDict):
 class ProvisionRequest(TypedDict, total=False):
     """The relay to the host for the default step and for ``confirmed``."""
 
-    #: The key references at which an archived key belongs.
+    #: The key references at which the vault expects an archived key.
     belongs: list[str]
     #: Allow the reply ``unlocated``, and return ``certificates``.
     locate: bool

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The predecessors of a key that is rotated: files beside it that end in the first digits of their own key ID.
+"""Find the predecessors of a rotated key: files whose names end in the first digits of their own key ID.
 
-A file that only has such a name, a backup with a date for example, is none: it is reported, and left alone. So is a key
-that no rotation on this host has noted (rotation_notes.py).
+A file that merely has such a name, for example a backup with a date, is not a predecessor: it is reported and left
+alone. So is a key that no rotation on this host has recorded as replaced (rotation_notes.py).
 """
 
 from __future__ import annotations
@@ -27,7 +27,10 @@ HOW_TO_REMOVE = (
 
 
 def make_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
-    """One per predecessor; ``replaced`` is None, and a warning says so, where no rotation on this host noted it."""
+    """Yield a row for each earlier key of a key file.
+
+    If no rotation on this host has recorded the replacement, ``replaced`` is None and a warning is added.
+    """
     replacement_times = rotation_notes.read(state_dir, path)
     for old_path, base_path in rotation_files.list_olds(item):
         facts = _read_facts(old_path, item["passphrase"])
@@ -52,15 +55,15 @@ def make_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> 
 
 
 def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir: str) -> key_removal.Removal:
-    """Evaluate the removal of a replaced key.
+    """Evaluate whether a replaced key may have encrypted data, which would be lost with the key.
 
     Args:
-        key: its key reference now.
-        item: the options of the key that replaces it.
+        key_location: The current path or URI of the replaced key.
+        item: The options of the key that replaces it.
     """
     certificates = rotation_files.list_old_public_files(item, facts.key_id)
     if reference.is_token(key_location):
-        # On a token, an old signing key may be destroyed at the switch, before its certificate gets another name.
+        # On a token, an old signing key may be destroyed at the switch, before its certificate is renamed.
         certificates += [path for path in (item["certificate"], item["request"]) if path]
         paths = []
     else:
@@ -74,7 +77,10 @@ def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir
 
 
 def read_sealed_key(facts: KeyFacts | None, state_dir: str) -> str | None:
-    """What this host's receipt of the key names, so that nobody else's record is taken for this host's."""
+    """Return the digest of the sealed key in this host's archive receipt, or None without a valid receipt.
+
+    The digest distinguishes this host's archive record from records that others have written for the same key.
+    """
     if facts is None:
         return None
     try:
@@ -85,7 +91,7 @@ def read_sealed_key(facts: KeyFacts | None, state_dir: str) -> str | None:
 
 
 def _read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
-    """Of what is no key, or has another passphrase, or is no file, there are none."""
+    """Return the public facts of a key file; None if it is not a file, is not a key, or has another passphrase."""
     try:
         return read_facts(path, passphrase)
     except (KeyUnreadable, FileError):
@@ -93,6 +99,7 @@ def _read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
 
 
 def _describe(facts: KeyFacts | None) -> str:
+    """Explain why a file that is named like an old key is not that key."""
     if facts is None:
         return "no key can be read from it"
     return f"holds another key ({facts.key_id[:16]}...)"

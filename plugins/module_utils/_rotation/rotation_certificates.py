@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificate files of a key that is rotated, and of its successor.
+"""Read and prepare the certificate files of a key that is being rotated, and of its successor.
 
 The controller validates the successor's certificate (successor_certificates.py). The switch uses it only if the
 file is still the one that was validated, and first converts it to PEM if necessary.
@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
-#: A block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
+#: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
 _PLAIN = re.compile(
     rb"^-----BEGIN CERTIFICATE-----\r?\n(?:[A-Za-z0-9+/=]{1,76}\r?\n)+-----END CERTIFICATE-----\r?$", re.MULTILINE
 )
@@ -46,12 +46,15 @@ class SwitchItem(KeyItem, total=False):
 
 
 def locate_next(item: KeyItem) -> str:
-    """Where the successor's certificate is expected."""
+    """Return the path at which the successor key's certificate is expected."""
     return rotation_files.next_of(rotation_files.aside(item, "certificate"))
 
 
 def find_problem(item: KeyItem) -> str | None:
-    """Why the successor must wait for a certificate, or None. In the step ``switch`` the item has a ``verdict``."""
+    """Return why the successor key must wait for a valid certificate, or None.
+
+    Only in the step ``switch`` does the item have the controller's verdict; before that, any certificate file counts.
+    """
     if not item["certificate"]:
         return None
     path = locate_next(item)
@@ -68,7 +71,7 @@ def find_problem(item: KeyItem) -> str | None:
 
 
 def describe_next(item: KeyItem, key_id: str) -> NextCertificate:
-    """The successor's certificate and CSR, for the controller."""
+    """Return the successor key's certificate chain and CSR, for the controller to validate."""
     path = locate_next(item)
     ca_reply = certificate_files.read_reply(path)
     if ca_reply is None:
@@ -94,7 +97,7 @@ def describe_next(item: KeyItem, key_id: str) -> NextCertificate:
 
 
 def convert_next(item: KeyItem, key_id: str) -> None:
-    """Rewrite the successor's certificate as PEM with its chain, or as DER if the one in use is DER."""
+    """Rewrite the successor key's certificate as PEM with its chain, or as DER if the current certificate is DER."""
     if not item["certificate"]:
         return
     path = locate_next(item)
@@ -117,9 +120,9 @@ def convert_next(item: KeyItem, key_id: str) -> None:
 
 
 def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
-    """``not_before``, ``not_after`` and ``issuer_id`` of the certificate in use; None where they are not known.
+    """Return the validity period and issuer of the current key's certificate; unknown members are None.
 
-    For an ACME issuer, ``leaf`` is its DER in hexadecimal.
+    For an ACME issuer, ``leaf`` is the certificate's DER in hexadecimal.
     """
     current = _read_current(item)
     if current is None or not current.certificates or current.certificates[0].key_id != key_id:
@@ -144,7 +147,7 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
 
 
 def bundle_next(item: KeyItem, old_key_id: str) -> None:
-    """Rewrite the successor as a file like the one in use, with its certificate; keep the old certificate as PEM."""
+    """Combine the successor key and its certificate in the current file's format; save the old certificate as PEM."""
     next_key_path = rotation_files.next_of(rotation_files.aside(item, "key"))
     passphrase = item["passphrase"]
     old_bundle = certificate_files.read(item["key"], passphrase)
@@ -163,14 +166,14 @@ def bundle_next(item: KeyItem, old_key_id: str) -> None:
 
 
 def warn_of_dropped_names(item: KeyItem) -> list[str]:
-    """A warning if the successor's certificate lacks a subject alternative name of the one in use."""
+    """Return a warning if the successor key's certificate lacks a subject alternative name of the current one."""
     old = _read_current(item)
     if old is None:
         return []
     new = certificate_files.read(locate_next(item))
     if new is None or not old.certificates or not new.certificates:
         return []
-    # Not at the top: most runs switch nothing.
+    # Not at the top: most runs switch no key.
     from cryptography import x509
 
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import alternatives_of
@@ -188,13 +191,13 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
 
 
 def has_challenge_password(path: str) -> bool:
-    """Whether the file is a CSR with one."""
+    """Return whether the file holds a CSR with a challenge password."""
     csr_file = certificate_files.read(path)
     return csr_file is not None and any(part.has_secret for part in csr_file.parts)
 
 
 def _is_plain(chain: CertificateFile) -> bool:
-    """Whether the file has these parts, in this order, as plain PEM."""
+    """Return whether the file holds exactly the chain's certificates, in order, as PEM that TLS libraries load."""
     actual = [_remove_whitespace(block) for block in _PLAIN.findall(chain.file.content)]
     expected = [_remove_whitespace(pem.write("CERTIFICATE", part.der)) for part in chain.parts]
     return actual == expected
@@ -205,6 +208,7 @@ def _remove_whitespace(text: bytes) -> bytes:
 
 
 def _is_der(certificate_file: CertificateFile | None) -> bool:
+    """Return whether the file is a single certificate in DER."""
     if certificate_file is None:
         return False
     return [part.der for part in certificate_file.parts] == [certificate_file.file.content]

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files of a key that is being rotated, and what is remembered of it.
+"""Name and move the files of a key that is being rotated, and record a pending switch.
 
-- ``mail.key`` is the key that is in use, ``mail.key.next`` its successor, ``mail.key.<16 hex digits>`` a predecessor,
-  named by the first digits of its key ID. The certificate and the request of each have the same ending.
-- With ``rotation_dir``, all but the files in use are in that directory (``aside``).
-- Where key and certificate share a file, the successor and its certificate (``.crt.next``) are two until the switch.
-- ``<state folder>/rotations/<32 hex digits>.json`` says that the successor has taken its place and that the services
-  have not been told yet. It is written before the first file changes its name, and goes last.
+- ``mail.key`` is the key in use, ``mail.key.next`` its successor, and ``mail.key.<16 hex digits>`` a predecessor, named
+  by the first digits of its key ID. The certificate and the CSR of each key have the same suffix.
+- With ``rotation_dir``, all files except those in use are in that directory.
+- If key and certificate share a file, the successor's certificate is separate (``.crt.next``) until the switch.
+- ``<state directory>/rotations/<32 hex digits>.json`` records that the successor is being activated, and that the
+  services have not been notified yet. It is written before the first file is renamed, and removed last.
 
-At every moment each key has a name. Each step can be done twice.
+Each key has a file name at all times. Each step can be repeated.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class RotationPaths(KeyPaths):
 
 @dataclass(frozen=True)
 class Begun:
-    """A successor that takes, or has taken, its place; the members are those of the format."""
+    """A switch to the successor ``key_id`` that has started; the fields are stored by name."""
 
     key: str
     key_id: str
@@ -70,12 +70,12 @@ class Begun:
 
 
 def next_of(path: str) -> str:
-    """Where the successor is until it takes its place."""
+    """Return the path or token label that a successor has until it is activated."""
     return f"{path}.next"
 
 
 def old_of(path: str, key_id: str) -> str:
-    """Where a predecessor is kept."""
+    """Return the path or token label under which a replaced key, or its certificate or CSR, is kept."""
     return f"{path}.{key_id[:16]}"
 
 
@@ -86,7 +86,7 @@ def get_path(item: KeyPaths, option: FileOption) -> str:
 
 
 def aside(item: KeyPaths, option: FileOption) -> str:
-    """What ``next_of`` and ``old_of`` extend for the ``key``, ``certificate`` or ``request`` of an item."""
+    """Return the path to which the suffixes for the successor and the predecessors of a file are appended."""
     path = os.path.normpath(get_path(item, option))
     if option == "certificate" and key_bundles.is_wanted(item):
         path += ".crt"
@@ -98,7 +98,7 @@ def aside(item: KeyPaths, option: FileOption) -> str:
 
 
 def list_public(item: RotationPaths) -> list[FileOption]:
-    """Which of ``certificate`` and ``request`` are files of their own."""
+    """Return which of the options ``certificate`` and ``request`` name a separate file."""
     options: list[FileOption] = []
     if item["certificate"] and not key_bundles.is_wanted(item):
         options.append("certificate")
@@ -124,7 +124,7 @@ def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
 
 
 def check_directories(items: Sequence[RotationPaths]) -> None:
-    """Raise OptionError unless each file has a name of its own in its ``rotation_dir``, and can be renamed there."""
+    """Raise OptionError unless each file has a unique name in its ``rotation_dir``, and can be moved there."""
     paths_by_base: dict[str, str] = {}
     for item in items:
         if not item["rotation_dir"]:
@@ -150,7 +150,10 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
 
 
 def list_olds(item: KeyPaths) -> list[tuple[str, str]]:
-    """Files with the names of predecessors, each with the path that it extends; predecessors.py says which are."""
+    """Return the paths that are named like replaced keys, each with its path without the suffix.
+
+    predecessors.py checks which of these files really are replaced keys.
+    """
     base_paths = [os.path.normpath(item["key"])]
     rotation_path = aside(item, "key")
     if rotation_path not in base_paths:
@@ -164,6 +167,7 @@ def list_olds(item: KeyPaths) -> list[tuple[str, str]]:
 
 
 def _list_olds(path: str) -> list[str]:
+    """Return the existing paths that consist of ``path``, a dot and 16 hex digits."""
     directory, name = os.path.split(path)
     try:
         entries = os.listdir(directory)
@@ -181,16 +185,16 @@ def _list_olds(path: str) -> list[str]:
 
 
 def read_modified(path: str) -> str:
-    """When its content was last changed, by the file system (UTC)."""
+    """Return the file's modification time in UTC."""
     timestamp = os.stat(path, follow_symlinks=False).st_mtime
     return times.write_time(datetime.datetime.fromtimestamp(timestamp, datetime.timezone.utc))
 
 
 def read_begun(state_dir: str, path: str) -> Begun | None:
-    """What has begun with the key of this path, or None.
+    """Return the unfinished switch from the key at this path to its successor, or None.
 
     Raises:
-        StateError: the file is damaged.
+        StateError: The state file is damaged.
     """
     state_path = _find_place(state_dir, path)
     state_file = safe_files.read_existing(state_path)
@@ -206,7 +210,7 @@ def read_begun(state_dir: str, path: str) -> Begun | None:
 
 
 def write_begun(state_dir: str, pending: Begun) -> None:
-    """Remember it, durably."""
+    """Record durably that the switch to a successor key has started."""
     state_path = _find_place(state_dir, pending.key)
     safe_files.make_private_folder(os.path.dirname(state_path))
     content = canonical.dumps({"format": _FORMAT, **asdict(pending)})
@@ -214,13 +218,13 @@ def write_begun(state_dir: str, pending: Begun) -> None:
 
 
 def forget(state_dir: str, path: str) -> None:
-    """The services have been told."""
+    """Remove the record of a switch to a successor key, after the services have been notified."""
     safe_files.remove(_find_place(state_dir, path))
 
 
 @contextmanager
 def _open_both(path: str, new_path: str) -> Iterator[tuple[int, int]]:
-    """The directories of a file and of its new name, which are on disk afterwards."""
+    """Yield descriptors of the directories of both paths, and sync the directories afterwards."""
     source_directory = os.path.dirname(path)
     target_directory = os.path.dirname(new_path)
     safe_directories.make_missing(target_directory)
@@ -238,12 +242,12 @@ def _open_both(path: str, new_path: str) -> Iterator[tuple[int, int]]:
 
 
 def keep(path: str, new_path: str) -> None:
-    """Give the file a second name, durably. A file that has the name already must be the same one, or a copy of it.
+    """Create a durable hard link to a file. An existing file at ``new_path`` must be the same file, or a copy.
 
-    A copy is there when a restore of files has brought back what an earlier rotation had replaced.
+    There is a copy if a restore from backup has brought back a file that an earlier rotation had replaced.
 
     Raises:
-        FileError: another file has the name.
+        FileError: A different file is at ``new_path``.
     """
     name = os.path.basename(path)
     new_name = os.path.basename(new_path)
@@ -266,7 +270,7 @@ def keep(path: str, new_path: str) -> None:
 
 
 def keep_public(item: RotationPaths, old_key_id: str) -> None:
-    """Give certificate and request the second names under which they stay."""
+    """Link the current certificate and CSR to the paths at which they are kept after the rotation."""
     for option in list_public(item):
         path = get_path(item, option)
         if os.path.lexists(path):
@@ -274,7 +278,7 @@ def keep_public(item: RotationPaths, old_key_id: str) -> None:
 
 
 def move_public(item: RotationPaths) -> None:
-    """Give the successor's certificate and request their names, unless they have them."""
+    """Move the successor key's certificate and CSR to their final paths, unless that is done already."""
     for option in list_public(item):
         next_path = next_of(aside(item, option))
         if os.path.lexists(next_path):
@@ -284,14 +288,14 @@ def move_public(item: RotationPaths) -> None:
 
 
 def is_ours(file: safe_files.ExistingFile) -> bool:
-    """Whether this process may change the file's protection, and changes no other name's with it."""
+    """Return whether this process may change the file's mode and owner, and the file has no other hard link."""
     return file.links == 1 and os.geteuid() in (0, file.uid)
 
 
 def protect_next(path: str, next_path: str) -> None:
-    """Give the successor of a certificate or request the old file's mode, owner, group and extended attributes.
+    """Give a new certificate or CSR the old file's mode, owner, group and extended attributes.
 
-    A symbolic link has none of its own. A file of another user stays as that user has put it there: it is public.
+    Symbolic links have none. Another user's file is left unchanged, since its content is public.
     """
     if os.path.islink(path) or os.path.islink(next_path):
         return
@@ -303,7 +307,7 @@ def protect_next(path: str, next_path: str) -> None:
 
 
 def move(path: str, new_path: str) -> None:
-    """Give the file its name, durably and at once, whatever had it."""
+    """Rename a file atomically and durably, replacing any file at ``new_path``."""
     with _open_both(path, new_path) as (source, target):
         os.rename(os.path.basename(path), os.path.basename(new_path), src_dir_fd=source, dst_dir_fd=target)
 
@@ -313,7 +317,7 @@ def _read_status(name: str, directory: int) -> os.stat_result:
 
 
 def note_name(path: str) -> str:
-    """The name of a file in the state folder that says something of the key at this path."""
+    """Return the name of a state file about the key at this path."""
     digest = hashlib.sha256(os.fsencode(path)).hexdigest()
     return f"{digest[:32]}.json"
 

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What this host notes of the keys that its rotations replaced: ``<state folder>/replaced/<32 hex digits>.json``.
+"""Record the keys that rotations on this host have replaced, in ``<state directory>/replaced/<32 hex digits>.json``.
 
-- A name says little: anybody may keep a file that is called like a predecessor. Only what is noted here, by its whole
-  key ID, is a predecessor whose time can be over.
-- Since when it has been one is noted too. The file's own times do not say it: a change of its mode moves them.
+- Any file can be named like a predecessor. Only a key that is recorded here, by its full key ID, is a predecessor
+  whose retention period can expire.
+- The time of the replacement is recorded too. The file's own timestamps do not show it: changing the mode updates them.
 
-A note is made before the first file changes its name. It is dropped by a later rotation, when its key is gone. A
-missing note keeps a key, and destroys none.
+An entry is written before the first file is renamed. A later rotation drops it if its key no longer exists. A missing
+entry keeps a key, and never destroys one.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ _NOTE = {"key_id": str, "since": str}
 
 
 def read(state_dir: str, path: str) -> dict[str, str]:
-    """By key ID, since when each predecessor of the key at this path has been one (UTC, as the formats write it).
+    """Return, by key ID, the UTC time at which a rotation replaced each earlier key at this path.
 
     Raises:
-        StateError: the file is damaged.
+        StateError: The state file is damaged.
     """
     state_path = _find_place(state_dir, path)
     state_file = safe_files.read_existing(state_path)
@@ -54,11 +54,11 @@ def read(state_dir: str, path: str) -> dict[str, str]:
 
 
 def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> None:
-    """Note, durably, that the key at this path is replaced now; notes of keys that are gone go.
+    """Record durably that a key is replaced now, and drop the entries of keys that no longer exist.
 
     Args:
-        path: or the reference of a key on a token.
-        present: the key IDs of the predecessors that still exist, or their first 16 digits.
+        path: The path of the key, or its URI on a token.
+        present: The key IDs of the predecessors that still exist, or their first 16 digits.
     """
     replacement_times = {}
     for old_id, since in read(state_dir, path).items():

@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Rotation of keys on tokens, for key_rotation: the same steps, rows and notes as for files (key_rotation.py).
+"""Rotate keys on tokens, with the same steps, rows and state files as for key files (_tasks/key_rotation.py).
 
-Names are labels: ``mail`` is in use, ``mail.next`` is its successor, ``mail.<16 hex digits>`` a predecessor. The
-certificate and the request are files, with the same endings.
+Labels serve as names: ``mail`` is the key in use, ``mail.next`` its successor, and ``mail.<16 hex digits>`` a
+predecessor. The certificates and CSRs are files with the same suffixes.
 
-- What is done is decided by key IDs, so a killed run can be done again. The successor gets its label first: for a
-  moment the label has two keys, which whoever makes keys refuses. It never has none, or another one would be made.
-- An old signing key on a token that copies objects cannot get another label. It goes when its successor has the label,
-  and only if it can have done nothing but sign. Any other old key stays, or nothing is switched.
-- A token does not say when a key was made. A key counts as made when it took its place, or else in 1970, so that an
-  order by time includes it once; the vault knows better.
+- Key IDs determine what is done, so a killed run can be repeated. The successor is relabelled first, so two keys
+  briefly share the label, which private_key refuses. The label is never unused, or another key would be generated.
+- An old signing key on a token that copies objects cannot be relabelled. It is destroyed once its successor has the
+  label, and only if it can have done nothing but sign. Any other old key is kept, or else nothing is switched.
+- A token does not report when a key was generated. The time of the key's activation is used, or else 1970, so that a
+  rotation by date includes the key once. The vault has more accurate times.
 """
 
 from __future__ import annotations
@@ -56,12 +56,15 @@ _ENCRYPTING = ("decrypt", "unwrap", "derive")
 
 @dataclass(frozen=True)
 class _Key:
-    """One item of ``keys`` and what exists of it; ``now`` and ``coming`` are private keys or None.
+    """One item of ``keys``, and the private keys that the token has for it.
 
     Attributes:
-        olds: keys that are labelled like predecessors.
-        begun: what is remembered.
-        problem: why the successor does not take its place yet, or None.
+        token: None if the token is missing in check mode.
+        now: The key in use.
+        coming: Its successor.
+        olds: The keys that are labelled like predecessors.
+        begun: The recorded switch that has not been announced yet.
+        problem: Why the successor cannot be activated yet.
     """
 
     item: protocol.KeyItem = field(repr=False)
@@ -75,17 +78,17 @@ class _Key:
 
     @property
     def text(self) -> str:
-        """The key reference."""
+        """The key's PKCS#11 URI."""
         return str(self.item["key"])
 
     @property
     def switched(self) -> bool:
-        """Whether the successor has its key's label already, and something is left to do."""
+        """Whether the successor already has the key's label, but the rotation is not finished."""
         return self.begun is not None and self.now is not None and self.begun.key_id == self.now.key_id
 
     @property
     def state(self) -> str:
-        """As the modules tell it."""
+        """The state of the rotation, as the modules return it."""
         if self.switched:
             return "switched"
         if self.coming is not None:
@@ -96,7 +99,7 @@ class _Key:
 def run(
     items: Sequence[protocol.KeyItem], task: HostTask[protocol.RotationOptions], state_dir: str, warnings: list[str]
 ) -> Sequence[protocol.LookRow | protocol.Row]:
-    """The rows of one step for keys on tokens; see key_rotation.py for steps and relays."""
+    """Run one rotation step (see _tasks/key_rotation.py) for keys on tokens, and return a row for each key."""
     requested = [_read_item(item) for item in items]
     with OpenTokens(requested, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
@@ -118,7 +121,10 @@ def run(
 
 
 def _set_aside_parts(token: OpenToken, removes: bool) -> None:
-    """Parts of private keys that a killed switch has left (SoftHSM): no keys, and nothing may work with them."""
+    """Drop partly written private keys from ``token.objects``, and destroy them if ``removes`` is true.
+
+    A killed switch can leave such objects on SoftHSM. They are not keys, and must not be used.
+    """
     prefixes = tuple(f"{key.uri.label}." for key in token.asked)
     partial_keys = []
     for token_object in token.objects:
@@ -132,6 +138,7 @@ def _set_aside_parts(token: OpenToken, removes: bool) -> None:
 
 
 def _read_item(item: protocol.KeyItem) -> Asked:
+    """Validate an item of ``keys`` that names a key on a token, and return the key's URI and PIN."""
     with named(item["key"]):
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
@@ -142,6 +149,7 @@ def _read_item(item: protocol.KeyItem) -> Asked:
 
 
 def _look(item: protocol.KeyItem, token: OpenToken | None, state_dir: str) -> _Key:
+    """Find an item's current key, successor and predecessors on the token."""
     label = str(reference.parse(item["key"]).uri.label)
     if token is None:
         return _Key(item, label, None)
@@ -180,6 +188,7 @@ def _find_current_key(token: OpenToken, label: str, pending: rotation_files.Begu
 def _find_problem(
     item: protocol.KeyItem, token: OpenToken, current: TokenObject | None, successor: TokenObject | None, state_dir: str
 ) -> str | None:
+    """Return why the successor cannot replace the current key yet, or None."""
     if successor is None:
         return None
     problem = rotation_certificates.find_problem(item)
@@ -202,24 +211,25 @@ def _find_problem(
 
 
 def _inspect_replaced(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> key_removal.Removal:
-    """Evaluate the destruction of a key at the switch, where it cannot be kept for a retention period."""
+    """Evaluate whether an old key may be destroyed at once, without a retention period."""
     removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
     return replace(removal, is_waived=item["destroy_unarchived"])
 
 
 def _is_signing_key(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> bool:
-    """Return whether neither the token nor any other evidence lets the key have encrypted data."""
+    """Return whether the key's attributes and all other usage evidence rule out that it has encrypted data."""
     removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
     return _only_signs(old) and removal.reason is None
 
 
 def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
+    """Destroy a key pair; raise NotArchivedRefused if it would first need a confirmed archive."""
     permit = key_removal.authorize(removal, confirmed={})
     key_removal.destroy_on_token(permit, token_facts.facts_of(pair.private), pair)
 
 
 def _only_signs(key: TokenObject) -> bool:
-    """Whether the token says that the key signs and does nothing else, and lets nobody change that."""
+    """Return whether the key's PKCS#11 attributes allow only signing, and cannot be modified."""
     is_unmodifiable = key.attributes.get("modifiable") is False
     can_sign = bool(key.attributes.get("sign"))
     can_decrypt = any(key.attributes.get(name, True) for name in _ENCRYPTING)
@@ -227,10 +237,12 @@ def _only_signs(key: TokenObject) -> bool:
 
 
 def _may_encrypt(key: TokenObject) -> bool:
+    """Return whether the key counts as an encryption key, because its attributes do not let it sign."""
     return not token_facts.may_sign(key.attributes)
 
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
+    """Describe a key, its successor and its predecessors for the controller."""
     current = token_facts.facts_of(key.now) if key.now else None
     successor = None
     next_receipt = None
@@ -274,6 +286,7 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRo
 def _make_old_row(
     key: _Key, old: TokenObject, replacement_times: dict[str, str], state_dir: str, warnings: list[str]
 ) -> protocol.PredecessorRow:
+    """Describe an old key for the controller, and warn if no rotation on this host has recorded its replacement."""
     facts = token_facts.facts_of(old)
     old_uri = uri.rename(key.text, old.label)
     if facts.key_id not in replacement_times:
@@ -292,6 +305,11 @@ def _make_old_row(
 
 
 def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -> None:
+    """Raise an error if a ready successor has no key to replace, is invalid, or lacks a required archive.
+
+    Args:
+        confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
+    """
     if key.switched or key.coming is None or key.problem:
         return
     if key.now is None:
@@ -311,6 +329,7 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -
 
 
 def _switch(key: _Key, state_dir: str) -> protocol.Row:
+    """Activate a ready successor key with its certificate and CSR, or resume an interrupted activation."""
     pending = key.begun
     if not key.switched:
         if key.token is None or key.now is None or key.coming is None or key.problem:
@@ -338,7 +357,10 @@ def _switch(key: _Key, state_dir: str) -> protocol.Row:
 
 
 def _give_label(key: _Key, token: OpenToken, key_id: str, old_label: str, new_label: str, state_dir: str) -> None:
-    """Nothing where the key has its label; what a killed run left beside it goes."""
+    """Relabel a key pair unless that is done already, and remove what a killed run has left under either label.
+
+    A signing key that cannot be relabelled is destroyed instead.
+    """
     pair = _find_pair(token, key_id, old_label)
     relabelled_pair = _find_pair(token, key_id, new_label)
     _remove_lone_half(token, key_id, old_label)
@@ -359,7 +381,7 @@ def _give_label(key: _Key, token: OpenToken, key_id: str, old_label: str, new_la
 
 
 def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
-    """Remove a public key that a killed run has written, wholly or in part, or left of a destroyed pair."""
+    """Remove a public key, complete or partial, that a killed run has left without its private key."""
     if _find_pair(token, key_id, label) is not None:
         return
     for candidate in token.objects:
@@ -370,6 +392,7 @@ def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
 
 
 def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
+    """Return the key pair with this key ID and label, or None if the token has no such private key."""
     objects_by_kind = {}
     for token_object in token.objects:
         if token_object.label == label and token_object.key_id == key_id:
@@ -382,6 +405,7 @@ def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
 def _make_row_of_switch(
     key: _Key, state: str, changed: bool, pending: rotation_files.Begun | None = None
 ) -> protocol.Row:
+    """Build a key's result row for the steps ``switch`` and ``announced``."""
     key_id = None
     old_key_id = None
     old_uri = None
@@ -407,7 +431,7 @@ def _make_row_of_switch(
 
 
 def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
-    """The services know: an old key that did nothing but sign goes."""
+    """Finish a rotation after the services have been notified, and destroy the old key if it has only signed."""
     if key.begun is None or key.token is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What rotation exchanges with the controller in addition to its rows, for keys in files and on tokens alike."""
+"""Handle the data that a rotation exchanges with the controller in addition to its rows, for files and tokens."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ class _InfoOptions(TypedDict, total=False):
 def run_step(
     step: Callable[[HostTask[protocol.RotationOptions], str], AnyFlowResult], task: HostTask[protocol.RotationOptions]
 ) -> AnyFlowResult:
-    """Run a step with its relay. After a switch, the receipts get the new locations of their keys."""
+    """Run a rotation step, and handle the data that it exchanges with the controller.
+
+    After a switch, the archive receipts are updated with the new locations of their keys.
+    """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rotation_files.check_directories(task.params["keys"])
     if task.step == protocol.LOOK.name:
@@ -56,12 +59,14 @@ def _relocate_receipts(row: protocol.Row, state_dir: str) -> None:
 
 
 def _add_verdict(item: protocol.KeyItem, request: protocol.SwitchRequest) -> rotation_certificates.SwitchItem:
+    """Return the item with the result of the controller's validation of the successor key's certificate."""
     return {**item, "verdict": request["verdicts"].get(item["key"], {})}
 
 
 def _describe(
     task: HostTask[protocol.RotationOptions], rows: list[protocol.LookRow], state_dir: str
 ) -> protocol.LookReply:
+    """Return the successors' certificates, the missing archived keys and the replaced key IDs for the controller."""
     certificates: dict[str, protocol.SuccessorCertificate] = {}
     for item, row in zip(task.params["keys"], rows):
         if item["certificate"] and row["state"] == "ready":

@@ -2,28 +2,27 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Rotate keys in files: the host's half. The names of the files are in rotation_files.py.
+"""The host side of key_rotation: rotate keys in files. rotation_files.py defines the file names.
 
-- Step ``look``: what there is of each key: the key, its successor, its predecessors, their certificates. Nothing is
-  changed; key_rotation_info does no more.
-- Step ``switch``: a successor takes its key's place. It must be whole; where the key has a certificate, the
-  successor's must be there, valid, and of its key; a nonsigning successor must have the archive that the controller
-  has confirmed and this host's receipt names. In this order:
+- The step ``look`` inspects each key, its successor, its predecessors and their certificates. It changes nothing, and
+  is the only step of key_rotation_info.
+- The step ``switch`` activates a successor. The successor must be a valid key. If the key has a certificate, the
+  successor must have a valid one of its own. A nonsigning successor must have the archive that the controller has
+  confirmed and that this host's receipt names. In this order:
 
-  0. Where key and certificate share a file, or the key is DER, the successor is rewritten as such a file.
-  1. The successor gets mode, owner, group and extended attributes; so do its certificate and its request from the old
-     ones. It is noted that the old key is replaced, and remembered that the
-     rotation has begun.
-  2. Key, certificate and request get their second name, under which the old ones stay.
-  3. The successor gets the key's name, then its certificate and its request theirs.
+  0. If key and certificate share a file, or the key is DER, rewrite the successor in the same form.
+  1. Set the successor's mode, owner, group and extended attributes; copy those of the old certificate and CSR to the
+     new ones. Record that the old key is replaced, and that the switch is pending.
+  2. Link the old key, certificate and CSR to the names under which they are kept.
+  3. Rename the successor to the key's name, and then its certificate and CSR likewise.
 
-- Step ``announced``: the services know: an old key that signs is removed, with its request; then what was remembered
-  goes. The new key must be in its place, and whole. Only what this host noted as replaced (rotation_notes.py) is
-  removed, and what it is declared to be destroys no key: it must be known to sign, and nothing
-  (key_removal.py) may show that it could have encrypted. The certificate of an old key stays in any case.
+- The step ``announced`` follows the notification of the services. It removes an old signing key with its CSR, and then
+  the record of the pending switch. The new key must be active and valid. Only a key that this host has recorded as
+  replaced (rotation_notes.py) is removed, and a declared usage alone destroys no key: the key must be known to sign,
+  and no evidence (key_removal.py) may show that it could have encrypted. The old certificate is always kept.
 
-After a kill in 3 the key is the successor already: the next run sees that by what is remembered, and goes on. As long
-as it is remembered, ``switch`` says "changed", so that the services are told.
+After a kill in 3, the successor is already active; the next run sees that from the pending switch, and continues. While
+a switch is pending, the step ``switch`` reports "changed", so that the services are notified.
 
 Keys on tokens have the same steps (rotation_on_tokens.py).
 """
@@ -68,12 +67,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 
 @dataclass(frozen=True)
 class _Key:
-    """One item of ``keys`` and what exists of it.
+    """One item of ``keys``, and the key files that exist for it.
 
     Attributes:
-        now, next: facts of the key and of its successor, or None.
-        begun: what is remembered.
-        problem: why the successor's certificate cannot be used, or None.
+        now: The facts of the key in use.
+        next: The facts of its successor.
+        begun: The recorded switch that has not been announced yet.
+        problem: Why the successor's certificate cannot be used.
     """
 
     item: protocol.KeyItem = field(repr=False)
@@ -85,18 +85,21 @@ class _Key:
 
     @property
     def next_path(self) -> str:
+        """The path of the successor key."""
         return rotation_files.next_of(rotation_files.aside(self.item, "key"))
 
     def locate_old(self, key_id: str, option: rotation_files.FileOption = "key") -> str:
+        """Return the path at which a replaced key, or its certificate or CSR, is kept."""
         return rotation_files.old_of(rotation_files.aside(self.item, option), key_id)
 
     @property
     def switched(self) -> bool:
-        """Whether the successor has its key's name already, and something is left to do."""
+        """Whether the successor is already at the key's path, but the rotation is not finished."""
         return self.begun is not None and self.now is not None and self.begun.key_id == self.now.key_id
 
     @property
     def state(self) -> str:
+        """The state of the rotation, as the modules return it."""
         if self.switched:
             return "switched"
         if self.next is not None:
@@ -105,16 +108,17 @@ class _Key:
 
 
 def run(task: HostTask[protocol.RotationOptions]) -> AnyFlowResult:
-    """See the module's docstring, and rotation_relay.py."""
+    """Inspect the keys, activate their successors, or finish their rotations, as the task's step requires."""
     return rotation_relay.run_step(_run, task)
 
 
 def _run(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowResult:
+    """Run the rotation step for keys on tokens, then for key files, and return the rows in the task's order."""
     items = task.params["keys"]
     token_items = [item for item in items if reference.is_token(item["key"])]
     if not token_items:
         return _run_on_files(task, items, state_dir)
-    # Not at the top: keys in files need nothing of tokens.
+    # Not at the top: key files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_on_tokens
 
     token_warnings: list[str] = []
@@ -136,6 +140,7 @@ def _run(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowRes
 def _run_on_files(
     task: HostTask[protocol.RotationOptions], items: list[protocol.KeyItem], state_dir: str
 ) -> AnyFlowResult:
+    """Run the rotation step for key files. All keys are checked before the first one is changed."""
     if any(item.get("pin") is not None for item in items):
         raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
     keys = [_look(item, state_dir) for item in items]
@@ -164,6 +169,7 @@ def _run_on_files(
 
 
 def _look(item: protocol.KeyItem, state_dir: str) -> _Key:
+    """Read an item's current key and successor; raise an error if the key file cannot be rotated."""
     path = reference.parse_path(item["key"]).path
     if os.path.islink(path):
         raise FileError(
@@ -185,6 +191,7 @@ def _look(item: protocol.KeyItem, state_dir: str) -> _Key:
 
 
 def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
+    """Describe a key, its successor and its predecessors for the controller."""
     stray_path = rotation_files.next_of(key.path)
     if key.item["rotation_dir"] and os.path.lexists(stray_path):
         warnings.append(
@@ -230,12 +237,12 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRo
 
 
 def _find_usage(facts: KeyFacts, item: protocol.KeyItem) -> str | None:
-    """What the key carries; the option says it only of a key that carries nothing."""
+    """Return the usage that is stored in the key, or else the option ``usage``."""
     return facts.bound_usage or item["usage"]
 
 
 def _may_encrypt(facts: KeyFacts, item: protocol.KeyItem) -> bool:
-    """Whether losing the key could lose somebody's data: unless it is known to sign, it may have encrypted."""
+    """Return whether data may be encrypted to the key, which is assumed unless it is known to be a signing key."""
     usage = _find_usage(facts, item)
     if usage in usage_attribute.USAGE_BITS:
         return usage in NONSIGNING
@@ -243,6 +250,11 @@ def _may_encrypt(facts: KeyFacts, item: protocol.KeyItem) -> bool:
 
 
 def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -> None:
+    """Raise an error if activating a ready successor key would fail, or could lose a certificate or encrypted data.
+
+    Args:
+        confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
+    """
     if key.switched or key.next is None or key.problem:
         return
     if key.now is None:
@@ -270,6 +282,7 @@ def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -
 
 
 def _switch(key: _Key, state_dir: str, warnings: list[str]) -> protocol.Row:
+    """Activate a ready successor key with its certificate and CSR, or resume an interrupted activation."""
     pending = key.begun
     if not key.switched:
         if key.now is None or key.next is None or key.problem:
@@ -302,7 +315,7 @@ def _switch(key: _Key, state_dir: str, warnings: list[str]) -> protocol.Row:
 
 
 def _keep_encoding(key: _Key) -> None:
-    """A service that reads DER gets DER."""
+    """Convert the successor key from PEM to DER if the current key is DER, which its service then expects."""
     old = safe_files.read_existing(key.path, KEY_FILE_LIMIT)
     new = safe_files.read_existing(key.next_path, KEY_FILE_LIMIT)
     if old and new and not pem.looks_like_pem(old.content) and pem.looks_like_pem(new.content):
@@ -311,11 +324,11 @@ def _keep_encoding(key: _Key) -> None:
 
 
 def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
-    """The successor's file, and the mode, owner and group that it gets: the item's, or else those of the old file.
+    """Return the successor key's file and the mode, owner and group for it: the item's, or else the old file's.
 
     Raises:
-        OptionError: the item's mode does not fit a key file.
-        FileError: a file cannot be read, or is gone.
+        OptionError: The item's mode is not valid for a key file.
+        FileError: A file cannot be read, or no longer exists.
     """
     old = safe_files.read_existing(key.path, KEY_FILE_LIMIT)
     new = safe_files.read_existing(key.next_path, KEY_FILE_LIMIT)
@@ -327,7 +340,10 @@ def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | N
 
 
 def _protect(key: _Key) -> None:
-    """Before the successor has its name, so that at no moment a service cannot read its key."""
+    """Set the mode, owner, group and extended attributes of the successor key, its certificate and its CSR.
+
+    This precedes the renaming, so that a service can read its key at all times.
+    """
     next_file, mode, owner, group = _choose_attributes(key)
     if safe_files.needs_attributes(next_file, mode, owner, group) or rotation_files.is_ours(next_file):
         safe_files.set_attributes(next_file, mode, owner, group, like=key.path)
@@ -341,6 +357,7 @@ def _protect(key: _Key) -> None:
 def _make_row_of_switch(
     key: _Key, state: str, changed: bool, pending: rotation_files.Begun | None = None
 ) -> protocol.Row:
+    """Build a key's result row for the steps ``switch`` and ``announced``."""
     key_id = None
     old_key_id = None
     old_path = None
@@ -364,12 +381,13 @@ def _make_row_of_switch(
 
 
 def _require_whole(key: _Key) -> None:
-    """Raise KeyUnreadable when the key that an old one would go for is not whole: nothing is destroyed then."""
+    """Raise KeyUnreadable if a newly activated key is invalid, so that its predecessor is not destroyed."""
     if key.switched:
         load_sound(key.path, key.item["passphrase"])
 
 
 def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
+    """Finish a rotation after the services have been notified, and remove the old key if it has only signed."""
     if key.begun is None or not key.switched:
         return _make_row_of_switch(key, key.state, False)
 
@@ -396,7 +414,7 @@ def _remove_signing_key(key: _Key, facts: KeyFacts, state_dir: str) -> str | Non
         return removal.reason
 
     permit = key_removal.authorize(removal, confirmed={})
-    # Its certificate stays: it is public, and verifies what the key has signed.
+    # The certificate is kept: it is public, and verifies the key's signatures.
     if key.item["request"]:
         safe_files.remove(key.locate_old(facts.key_id, "request"))
     key_removal.remove_file(permit, facts, old_path)

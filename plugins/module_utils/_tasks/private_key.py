@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The private keys of one host: generated, kept, replaced or removed, in one pass.
+"""The host side of private_key: generate, keep, replace or remove a host's keys in one pass.
 
-1. Read and check every option.
-2. Look at every place: the files (keys_in_files.py), the tokens (keys_on_tokens.py).
-3. Decide for every key (key_plan.py).
-4. Ask the controller about keys that may go only when their archive is confirmed (key_removal.py); until it has
-   answered, nothing at all is changed.
-5. Generate what is missing, and write: each key whole or not at all. Tokens first, since they refuse more often.
-6. Report from what is then there.
+1. Validate every option.
+2. Find the existing keys in files (keys_in_files.py) and on tokens (keys_on_tokens.py).
+3. Decide what to do with each key (key_plan.py).
+4. Ask the controller about keys that may be destroyed only if their archive is confirmed (key_removal.py). Nothing is
+   changed until it has answered.
+5. Generate and write each missing key completely or not at all. Tokens come first, since they refuse more often.
+6. Report the keys that then exist.
 
-A killed run leaves a part of 5, and the next run goes on. Of two runs at once, one creates a key, the other finds it.
+The next run continues after one that was killed in 5. Of two concurrent runs, one creates a key and the other finds it.
 """
 
 from __future__ import annotations
@@ -47,10 +47,10 @@ _Result = TypeVar("_Result")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """The whole process; _protocol/private_key.py describes the steps and their relays.
+    """Bring the keys to their desired state, or return proofs of signing keys (_protocol/private_key.py).
 
     Raises:
-        KeyopsError: as the functions below; nothing was changed unless the disk or a token failed.
+        KeyopsError: Nothing was changed, unless the disk or a token failed.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     specs = read_wishes(task.params["keys"])  # 1
@@ -67,6 +67,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _provision(
     task: HostTask[protocol.Options], specs: list[Wish], storages: _Places, state_dir: str
 ) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
+    """Plan and apply the changes to all keys, unless the controller must answer a question first."""
     existing_keys = storages.find_keys(specs)  # 2
     relay = task.read_relay(protocol.PROVISION)
     request: protocol.ProvisionRequest = relay if isinstance(relay, dict) else {}
@@ -125,7 +126,7 @@ def _provision(
 
 
 def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
-    """Base64 of the certificates of the keys that stay. The vault needs them once the host is not believed."""
+    """Return the base64 certificates of the kept keys. The vault needs them once the host is no longer trusted."""
     certificates = []
     for decision in decisions:
         spec = decision.wish
@@ -141,7 +142,10 @@ def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
 
 
 def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> protocol.ProvisionReply | None:
-    """Version 1 receipts name no location: any of them may be of a key that is about to be generated again."""
+    """Return the relay that asks the controller where archived keys were stored, or None if no answer is needed.
+
+    Version 1 receipts name no location, so any of them may be for a lost key that is about to be generated again.
+    """
     usages = {decision.wish.usage for decision in decisions if decision.action == "create"}
     existing_ids = {decision.existing.facts.key_id for decision in decisions if decision.existing}
     unlocated = {}
@@ -152,7 +156,10 @@ def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt
 
 
 def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt], state_dir: str) -> None:
-    """A key that was removed or replaced on purpose is not lost. Removing a copy of it changes nothing."""
+    """Clear the location in the receipts of keys that were removed or replaced on purpose, since they are not lost.
+
+    Removing a copy at another location changes no receipt.
+    """
     freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none")]
     destroyed_ids = {decision.existing.facts.key_id for decision in freed if decision.existing}
     if destroyed_ids:
@@ -167,25 +174,26 @@ def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt]
 
 
 class _Places:
-    """Where the keys are: in files and, only where an item names one, on tokens."""
+    """The storages of a task's keys: files, and tokens if an item names one."""
 
     def __init__(self, specs: Sequence[Wish], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
         self._files = Files(state_dir, read_only)
         self._tokens = None
         on_tokens = [spec for spec in specs if spec.token is not None]
         if on_tokens:
-            # Not at the top: keys in files need nothing of tokens.
+            # Not at the top: key files need no token code.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_on_tokens import Tokens
 
             self._tokens = stack.enter_context(Tokens(on_tokens, state_dir, read_only))
 
     def of(self, spec: Wish) -> KeyStorage:
+        """Return the storage that handles this key: the files or the tokens."""
         if spec.token is None:
             return self._files
         return cast(KeyStorage, self._tokens)
 
     def warnings(self) -> list[str]:
-        """About keys on tokens that are kept."""
+        """Return the warnings about keys on tokens."""
         return list(self._tokens.warnings) if self._tokens else []
 
     def find_keys(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
@@ -195,7 +203,7 @@ class _Places:
     def each(
         self, items: Sequence[_Item], work: Callable[[KeyStorage, list[_Item]], Sequence[_Result]]
     ) -> list[_Result]:
-        """What ``work`` gives for each item, each place with all its items at once; wishes or decisions."""
+        """Call ``work`` for the items on tokens, then for those in files; return the results in the items' order."""
         results: dict[int, _Result] = {}
         for storage in (self._tokens, self._files):
             if storage is None:
@@ -212,13 +220,14 @@ def _get_wish(item: Wish | Decision) -> Wish:
 
 
 def _carry_out(storage: KeyStorage, decisions: list[Decision], proofs: dict[str, str]) -> list[AppliedDecision]:
+    """Apply the decisions, and add the proofs of new signing keys to ``proofs``."""
     applied, new_proofs = storage.carry_out(decisions)
     proofs.update(new_proofs)
     return applied
 
 
 def _prove(specs: Sequence[Wish], storages: _Places, key_ids: list[str]) -> dict[str, str]:
-    """The statements of existing keys; only the controller knows which of them it needs."""
+    """Return, for the existing keys with these IDs, each key's signed statement that it is a signing key."""
     proofs = {}
     for spec, key in zip(specs, storages.find_keys(specs)):
         if key is not None and key.facts.key_id in key_ids:
@@ -229,7 +238,7 @@ def _prove(specs: Sequence[Wish], storages: _Places, key_ids: list[str]) -> dict
 
 
 def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> protocol.ProvisionReply | None:
-    """Return the relay that asks the controller about archives, or None if no answer is needed."""
+    """Return the relay that asks the controller to confirm the archives of keys to destroy, or None."""
     if step == protocol.CONFIRMED.name:
         return None
     if step is not None:
@@ -254,6 +263,7 @@ def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemov
 
 
 def _add_permit(decision: Decision, confirmed: Mapping[str, str]) -> Decision:
+    """Return the decision, with the permission to destroy its key if it needs one; or raise NotArchivedRefused."""
     if decision.removal is None:
         return decision
     return replace(decision, permit=key_removal.authorize(decision.removal, confirmed))

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Give private key files that exist another mode, owner or group.
+"""Change the mode, owner or group of existing private key files.
 
-1. Each file is read by the safe way to it (safe_files.py): no link of another user leads there, and it has one name.
-2. It must hold a private key, the one that is expected where a key ID is given: nothing else changes hands.
-3. Only then mode and owner are set, on the file that was read.
+1. Read each file safely (safe_files.py): no symbolic link of another user may lead to it, and it must have one name.
+2. Check that it holds a private key, and the expected one if a key ID is given. No other file changes its owner.
+3. Only then set the mode and owner, on the file that was read.
 
-An item that cannot be mended has an error in its result, and the others are mended all the same.
+An item that cannot be fixed gets an error in its result row; the other items are still fixed.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring."""
+    """Set the mode, owner and group of each key file, and report them before and after."""
     for item in task.params["keys"]:
         if item["mode"] is not None:
             read_mode(item["mode"])  # refuse an invalid mode before any file is changed
@@ -45,6 +45,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _mend(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
+    """Set the mode, owner and group of one key file, and return its result row, which includes any error."""
     row: protocol.Row = {"key": item["key"], "changed": False, "before": None, "after": None, "error": None}
     try:
         file = safe_files.read_existing(item["key"], KEY_FILE_LIMIT)
@@ -74,7 +75,7 @@ def _describe(file: safe_files.ExistingFile) -> protocol.Permissions:
 
 
 def _check_key(file: safe_files.ExistingFile, key_id: str | None) -> None:
-    """Raise KeyUnreadable unless the file holds this private key, or any where no key ID is expected."""
+    """Raise KeyUnreadable unless the file holds the private key with this ID, or any private key if the ID is None."""
     try:
         actual_id = key_file.facts_of(file.content, None).key_id
     except WrongPassphrase:

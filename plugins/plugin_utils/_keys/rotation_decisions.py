@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which keys are due, and which predecessors go. Every rule of key_rotation_info is here.
+"""Decide which keys are due for rotation, and which predecessors are due for removal: the rules of key_rotation_info.
 
-Nothing in this file asks a vault or a host. What is due follows from facts alone, so that a run that was killed, or an
-order that comes twice, rotates nothing twice: an order names the key ID that is to go, or the moment before which a
-key was made. A rotation that has begun is always finished, whether its reason still holds or not.
+Nothing in this file calls a vault or a host. Facts alone determine what is due, so that a killed run or a repeated
+command rotates no key twice: a command names the ID of the key to replace, or a time before which keys were generated.
+A rotation that has started is always finished, even if its reason no longer applies.
 """
 
 from __future__ import annotations
@@ -35,11 +35,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class KeyHistory:
-    """What the vault knows of a host's keys; nothing without a vault.
+    """The vault's facts about a host's keys; empty without a vault.
 
     Attributes:
-        made: by key ID, since when a key exists.
-        archived: the keys of which there is any record, sound or not: none of them is destroyed as one that signs.
+        made: By key ID, the time since which the key has existed.
+        archived: The IDs of the keys with any archive record, valid or not. None of them is destroyed as a signing key.
+        banned: The IDs of the keys that are banned as compromised.
     """
 
     made: Mapping[str, datetime.datetime] = field(default_factory=dict)
@@ -49,15 +50,14 @@ class KeyHistory:
 
 @dataclass(frozen=True)
 class Wish:
-    """The options, read.
+    """The validated options that determine when keys are rotated and removed.
 
     Attributes:
-        key_ids: keys that are to go.
-        before: keys that were made before this moment are to go; None: none for that.
-        ahead: how long before the end of its certificate or its period a key is due, but at most for the last third of
-            either: certificates that are never valid for longer than this would be replaced on every run.
-        keep: how long a predecessor stays after it was replaced; empty: the policy alone decides.
-        policy: the loaded policy, or None.
+        key_ids: The keys to rotate.
+        before: Keys that were generated before this time are rotated.
+        ahead: How long before its certificate or usage period expires a key is due. At most the last third of either
+            counts; otherwise certificates with a shorter lifetime would be replaced on every run.
+        keep: How long a predecessor is kept after its replacement. If empty, only the policy decides.
     """
 
     key_ids: frozenset[str]
@@ -68,17 +68,17 @@ class Wish:
     policy: Policy | None = field(default=None, repr=False)
 
     def is_near(self, start: datetime.datetime, end: datetime.datetime) -> bool:
-        """Whether what began and ends at these moments is to be replaced."""
+        """Return whether a validity or usage period is close enough to its end to require a replacement."""
         lead_time = min(self.ahead, (end - start) / 3)
         return end - lead_time <= self.now
 
 
 def plan(row: AdvisedRow, item: KeyItem, criteria: Wish, history: KeyHistory, needs_revocation: bool = False) -> Row:
-    """A row of the results.
+    """Decide whether a key is due for rotation and which predecessors may be removed, and return its result row.
 
     Args:
-        row: what the host says of a key, as rotation_rows.py has checked it, and what renewal_information.py adds.
-        item: the key's options.
+        row: The host's description of the key, validated by rotation_rows.py, with any ACME renewal information.
+        item: The key's options.
         needs_revocation: From the verdict on the successor's certificate, if there is one.
     """
     generation_time = _find_generation_time(row, history)
@@ -133,12 +133,12 @@ def _plan_predecessor(old: PredecessorRow, row: LookRow, criteria: Wish, history
 
 
 def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
-    """Whether a predecessor is a key that signs and nothing else."""
+    """Return whether an old key has only signed: the host has no evidence of encryption, and the vault no archive."""
     return old["signs"] and old["key_id"] not in archived
 
 
 def list_remarks(row: LookRow, history: KeyHistory) -> Iterator[str]:
-    """What somebody has to look at, because no rotation does it."""
+    """Yield a warning for each old key that the operator must handle, because no rotation removes it."""
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
@@ -147,6 +147,7 @@ def list_remarks(row: LookRow, history: KeyHistory) -> Iterator[str]:
 
 
 def _find_reasons(row: LookRow, item: KeyItem, criteria: Wish, generation_time: datetime.datetime) -> Iterator[str]:
+    """Yield the reasons why the key itself must be replaced."""
     if row["key_id"] in criteria.key_ids:
         yield "its key ID was named"
     if criteria.before and generation_time < criteria.before:
@@ -165,6 +166,7 @@ def _find_reasons(row: LookRow, item: KeyItem, criteria: Wish, generation_time: 
 
 
 def _find_reasons_of_certificate(row: AdvisedRow, item: KeyItem, criteria: Wish) -> Iterator[str]:
+    """Yield the reasons why the key's certificate must be renewed."""
     not_before = cast(str, row["not_before"])  # the host reports it together with not_after
     if row["not_after"] and criteria.is_near(times.parse(not_before), times.parse(row["not_after"])):
         yield f"its certificate expires at {row['not_after']}"
@@ -176,15 +178,18 @@ def _find_reasons_of_certificate(row: AdvisedRow, item: KeyItem, criteria: Wish)
 
 
 def may_split(planned: Row, item: KeyItem) -> bool:
-    """Whether a rotation could leave other hosts unable to decrypt what is encrypted to this one, unasked."""
+    """Return whether a nonsigning key is due whose rotation needs the operator's consent if other hosts share it.
+
+    After the rotation, those hosts could not decrypt the data that is encrypted to this host's new key.
+    """
     return planned["state"] == "due" and planned["usage"] not in SIGNING and not item["split_shared"]
 
 
 def hold_shared(planned: Row, keys_by_host: Mapping[str, Mapping[str, str]]) -> Row:
-    """The row, with the state ``shared`` if another host uses its key.
+    """Return the result row, with the state ``shared`` instead of ``due`` if another host uses the same key.
 
     Args:
-        others: by host, which archived key belongs at which path. A predecessor's path ends in its key ID.
+        keys_by_host: For each other host, the IDs of the archived keys that are expected there, by path.
     """
     key_id = cast(str, planned["key_id"])  # only an existing key is due
     hosts = sorted(host for host, keys in keys_by_host.items() if _is_in_use(key_id, keys))
@@ -207,10 +212,10 @@ def _is_in_use(key_id: str, key_ids_by_path: Mapping[str, str]) -> bool:
 
 
 def _is_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> bool:
-    """Whether a predecessor goes: one that decrypts, and whose time is over. removal_check.py must also agree.
+    """Return whether an old decryption key is due for removal. removal_check.py must also agree.
 
-    It goes only beside another key in its place, with nothing begun. One that signs never goes here: the step
-    ``announced`` destroys it, or somebody needs it for the way back.
+    Its retention period must have expired, another key must be in use, and no rotation may be in progress. An old
+    signing key is never due: either the step ``announced`` destroys it, or the operator needs it for a rollback.
     """
     if only_signs(old, history.archived) or not _is_settled(old, row):
         return False
@@ -218,13 +223,14 @@ def _is_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHist
 
 
 def _is_settled(old: PredecessorRow, row: LookRow) -> bool:
-    """Whether a rotation on that host replaced it, and its path has the key that came after it, for good."""
+    """Return whether a rotation on the host has replaced the old key, another key is in use, and nothing is pending."""
     is_idle = row["state"] == "current" and not row["begun"]
     has_other_key = row["key_id"] not in (None, old["key_id"])
     return is_idle and has_other_key and old["replaced"] is not None
 
 
 def _is_time_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> bool:
+    """Return whether the option ``keep`` or the policy's recipient usage period has expired for an old key."""
     if criteria.keep and old["replaced"]:
         keep_until = times.find_period_end(times.parse(old["replaced"]), criteria.keep)
         if keep_until <= criteria.now:

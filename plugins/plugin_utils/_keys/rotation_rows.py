@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a host says of its keys and their rotation, before any of it is used: a row per key, in the task's order."""
+"""Validate a host's rows about its keys and their rotation before they are used: one per key, in the task's order."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
 
-#: Members that are always there, and their types; and those that are a text or None.
+#: For each kind of row, the members that are never None with their types, and the members that are a string or None.
 _LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "foreign": bool, "old": list}
 _LOOKED_TEXTS = (
     "key_id",
@@ -42,7 +42,7 @@ _OLD = {"key": str, "key_id": str, "modified": str, "signs": bool}
 _OLD_TEXTS = ("archived", "replaced")
 _SWITCHED = {"key": str, "state": str, "changed": bool}
 _SWITCHED_TEXTS = ("key_id", "old_key_id", "old", "certificate", "problem")
-#: What a key in this state has.
+#: By state, the members that must not be None.
 _HAS = {
     "missing": (),
     "current": ("key_id", "modified"),
@@ -57,22 +57,25 @@ _RowT = TypeVar("_RowT", LookRow, Row)
 
 
 class CheckedRow(LookRow, total=False):
-    """A validated row of the step ``look``; a successor with a certificate has a verdict."""
+    """A validated inspection row; a successor with a certificate has a verdict."""
 
     verdict: successor_certificates.Verdict
 
 
 def check_looked(items: Sequence[KeyItem], policy: object, reply: HostReply[LookReply, LookRow]) -> list[CheckedRow]:
-    """The rows of the step ``look``. A successor with a certificate gets a ``verdict``, and waits if it is invalid.
+    """Validate and return the rows in which the host describes its keys, their successors and their predecessors.
+
+    A successor with a certificate gets a ``verdict``, and the state ``waiting`` if the certificate is invalid.
 
     Raises:
-        FormatError: they have another form.
+        FormatError: The rows are malformed.
     """
     rows = _check_rows(items, reply, _check_looked)
     return [_add_verdict(policy, reply, item, row) for item, row in zip(items, rows)]
 
 
 def _add_verdict(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> CheckedRow:
+    """Return a copy of the row, with the result of validating the successor key's certificate if there is one."""
     if row["state"] != "ready" or not item["certificate"]:
         return {**row}
     verdict = successor_certificates.validate(policy, reply, item, row)
@@ -81,10 +84,10 @@ def _add_verdict(policy: object, reply: HostReply[LookReply, LookRow], item: Key
 
 
 def check_switched(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
-    """The rows of the steps ``switch`` and ``announced``.
+    """Validate and return the host's result rows of the rotation steps ``switch`` and ``announced``.
 
     Raises:
-        FormatError: they have another form.
+        FormatError: The rows are malformed.
     """
     return _check_rows(items, reply, _check_switched)
 
@@ -102,6 +105,7 @@ def get_key_ids(row: Row) -> tuple[str, str]:
 def _check_rows(
     items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check_row: Callable[[Any], None]
 ) -> list[_RowT]:
+    """Return the reply's rows; raise FormatError unless each is valid and they match the task's keys in order."""
     with checked_form("its keys"):
         for row in reply.results:
             check_row(row)
@@ -113,6 +117,7 @@ def _check_rows(
 
 
 def _check_looked(row: Any) -> None:
+    """Raise FormatError unless the host's description of a key is well-formed and consistent with its state."""
     _check(row, _LOOKED, _LOOKED_TEXTS)
     required = _HAS.get(row["state"])
     lacks_time = row["key_id"] and not row["modified"]
@@ -123,6 +128,7 @@ def _check_looked(row: Any) -> None:
 
 
 def _check_switched(row: Any) -> None:
+    """Raise FormatError unless a result row is well-formed, and has the new and the old key ID if it is changed."""
     _check(row, _SWITCHED, _SWITCHED_TEXTS)
     lacks_key_id = row["key_id"] is None or row["old_key_id"] is None
     if row["state"] not in _HAS or (row["changed"] and lacks_key_id):
@@ -130,6 +136,7 @@ def _check_switched(row: Any) -> None:
 
 
 def _check(row: Any, fields: Mapping[str, type], nullable_strings: Iterable[str]) -> None:
+    """Raise FormatError unless the row has exactly these members and types, with valid digests and times."""
     types = dict(fields)
     without_none = dict(row) if isinstance(row, dict) else row
     for name in nullable_strings:

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_rotation: successors take the places of their keys, and old signing keys go.
+"""The controller side of key_rotation: activate successor keys, and destroy old signing keys.
 
-Read: the host describes the keys, and the vault says what it has of those that would change. Decide: a successor that
-decrypts takes its place only when its archive is confirmed. Write: the host switches, then one event says so, and a
-note says which archived key lies where. An event that a killed run left out is written by the next one.
+Read: the host describes its keys, and the vault returns its records of those that would change. Decide: a nonsigning
+successor is activated only if its archive is confirmed. Write: the host switches the keys; then one event records that,
+and the vault notes the new location of each archived key. The next run writes an event that a killed run has omitted.
 
-With ``state: announced`` the services know the new keys, so the old ones that sign are destroyed.
+With ``state: announced``, the services use the new keys, so the old signing keys are destroyed.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _LookReply = HostReply[protocol.LookReply, protocol.LookRow]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of key_rotation."""
+    """Activate the successor keys that are ready or, with ``state: announced``, finish their rotations."""
     reply = task.call(protocol.LOOK, None)
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
     if task.params["state"] == "announced":
@@ -69,6 +69,7 @@ def _switch(
     rows: list[CheckedRow],
     verdicts: dict[str, protocol.CertificateVerdict],
 ) -> TaskResult:
+    """Check the ready successor keys against the vault, have the host activate them, and record the replacements."""
     ready = [row for row in rows if row["state"] == "ready"]
     to_switch = [row for row in rows if row["state"] in ("ready", "switched")]
     diff = [_diff(row["key"], row["key_id"], row["next_key_id"]) for row in ready]
@@ -92,7 +93,7 @@ def _switch(
         switch_reply = task.call(protocol.SWITCH, protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts))
         results = rotation_rows.check_switched(task.params["keys"], switch_reply)
 
-    # Also when an earlier run was killed before its event: one too many is better than none.
+    # This includes keys that an earlier run has switched, perhaps without its event: a duplicate is better than none.
     changed = [row for row in results if row["changed"]]
     result = {**switch_reply.raw, "changed": bool(changed), "results": results, "diff": diff}
     if task.vault and changed:
@@ -115,6 +116,7 @@ def _store_certificates(task: ControllerTask[protocol.Options], rows: Iterable[C
 
 
 def _announce(task: ControllerTask[protocol.Options], reply: _LookReply, rows: list[CheckedRow]) -> TaskResult:
+    """Have the host finish its rotations and destroy the old signing keys, now that the services use the new keys."""
     switched = [row for row in rows if row["state"] == "switched"]
     replaced = []
     for row in switched:
@@ -144,7 +146,7 @@ def _announce(task: ControllerTask[protocol.Options], reply: _LookReply, rows: l
 
 
 def _walk(task: ControllerTask[protocol.Options], key_ids: Iterable[str | None]) -> Walked:
-    """The revisions of these keys; none without a vault."""
+    """Return all revisions of these keys' archive records, by key ID; empty without a vault."""
     if not task.vault:
         return {}
     unique_ids = {key_id for key_id in key_ids if key_id}
@@ -154,7 +156,11 @@ def _walk(task: ControllerTask[protocol.Options], key_ids: Iterable[str | None])
 def _confirm(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.LookRow], revisions: Walked
 ) -> dict[str, str]:
-    """By key ID the sealed key of each successor's archive, confirmed by the vault and named by the host's receipt."""
+    """Check that the vault has the archive that the host's receipt names for each successor key.
+
+    Returns:
+        By key ID, the digest of the sealed key.
+    """
     if not rows:
         return {}
     if task.vault is None:
@@ -171,7 +177,7 @@ def _confirm(
 
 
 def require_archived(rows: Iterable[protocol.LookRow], archives: ConfirmedArchives) -> None:
-    """Raise a refusal unless each successor is archived, and none was ever frozen for good."""
+    """Raise FrozenRefused or NotArchivedRefused unless each successor key is archived and not frozen."""
     for key_id, freeze in archives.frozen.items():
         raise FrozenRefused(
             f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it with private_key and "
@@ -190,7 +196,7 @@ def require_archived(rows: Iterable[protocol.LookRow], archives: ConfirmedArchiv
 
 
 def _note_places(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row]) -> list[str]:
-    """Note where the archived ones of these keys lie now, new and old; returns warnings."""
+    """Record in the vault the current locations of the new and old keys that are archived, and return warnings."""
     known = lost_keys.find_belonging(task.vault, task.host, [], task.expected)
 
     key_ids_by_location = {}
@@ -210,7 +216,10 @@ def _note_places(task: ControllerTask[protocol.Options], rows: Sequence[protocol
 def _list_replacements(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: Walked
 ) -> list[tuple[str, str]]:
-    """The pairs of an event; both keys must be this host's."""
+    """Return the new key ID and the event log text for each replacement.
+
+    The text is marked as an unverified claim unless the vault attributes both keys to this host.
+    """
     key_ids: list[str] = []
     for row in rows:
         key_ids.extend(get_key_ids(row))
@@ -227,7 +236,7 @@ def _list_replacements(
 
 
 def _predict(row: protocol.LookRow) -> protocol.Row:
-    """A row of the results from what the host has, before anything is done."""
+    """Predict a key's result row from its observed state, for check mode or when there is nothing to do."""
     will_change = row["state"] in ("ready", "switched")
     return {
         "key": row["key"],
@@ -242,4 +251,5 @@ def _predict(row: protocol.LookRow) -> protocol.Row:
 
 
 def _diff(location: str, before: str | None, after: str | None) -> Diff:
+    """Build the diff that shows the key ID at a location before and after the task."""
     return Diff(before_header=location, after_header=location, before={"key_id": before}, after={"key_id": after})

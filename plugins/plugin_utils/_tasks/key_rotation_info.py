@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_rotation_info: which keys are due, and why.
+"""The controller side of key_rotation_info: report which keys are due for rotation, and why.
 
-Read: the host describes its keys, their successors, predecessors and certificates; the vault says since when each key
-exists, and an ACME server when it wants a certificate renewed. Decide: rotation_decisions.py. Nothing is written.
+Read: the host describes its keys with their successors, predecessors and certificates; the vault supplies the age of
+each key, and an ACME server the time to renew a certificate. Decide: see rotation_decisions.py. Nothing is written.
 """
 
 from __future__ import annotations
@@ -46,17 +46,17 @@ if TYPE_CHECKING:
     )
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
-#: Whoever gave the moment ``before`` may have another clock; so long it is waited for.
+#: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
 _CLOCKS_DIFFER = datetime.timedelta(seconds=5)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of key_rotation_info."""
+    """Report which keys are due for rotation, which old keys are due for removal, and which keys are lost."""
     criteria = _read_wish(task)
     host_states.require_in_service(task.vault, task.host)
     reply = task.call(LOOK, None)
     rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
-    # Only a host that has just moved in can precede its vault. For any other, the path is mistyped.
+    # The vault may be missing only if all keys are unarchived and from other programs. Otherwise its path is mistyped.
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
         raise explain_missing(task.vault.place.partition(" ")[2])
 
@@ -86,9 +86,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _ask_acme_servers(
     task: ControllerTask[protocol.Options], rows: Sequence[LookRow], criteria: Wish
 ) -> tuple[Sequence[AdvisedRow], list[str]]:
+    """Return copies of the rows with any ACME renewal information (RFC 9773), and warnings about failed queries."""
     if not any(item["acme"] for item in task.params["keys"]):
         return [{**row} for row in rows], []
-    # Here, so that a play without an ACME issuer loads none of it.
+    # Not at the top: loading the ACME code costs about 90 ms per run, and it needs an optional library.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 
     return renewal_information.add_windows(rows, task.params["keys"], criteria.now)
@@ -97,6 +98,10 @@ def _ask_acme_servers(
 def _hold_shared(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], history: KeyHistory
 ) -> list[protocol.Row]:
+    """Return the rows, with the state ``shared`` for each due nonsigning key that other hosts also use.
+
+    Banned keys, and keys with ``split_shared``, stay due.
+    """
     indexes = []
     for index, (row, item) in enumerate(zip(results, task.params["keys"])):
         if rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned:
@@ -147,7 +152,10 @@ def _find_named(
     rows: Sequence[LookRow],
     key_ids: list[str],
 ) -> dict[str, bool]:
-    """Whether each key ID exists. One that was rotated already does, so that a command can be repeated."""
+    """Return, for each key ID, whether the host or the vault knows the key.
+
+    A key that was already rotated counts as known, so that a command can be repeated.
+    """
     known_ids = set()
     for row in rows:
         for key in _list_keys(row):
@@ -175,7 +183,7 @@ def _list_keys(row: LookRow) -> list[LookRow | PredecessorRow]:
 def _describe_lost(
     task: ControllerTask[protocol.Options], reply: HostReply[LookReply, LookRow], results: Iterable[protocol.Row]
 ) -> str | None:
-    """What to do about the keys that are lost; a lost key is not rotated."""
+    """Return advice about archived keys that are missing from the host, or None. Such keys are not rotated."""
     missing = [row["key"] for row in results if row["state"] == "missing"]
     receipted = lost_keys.read_receipted(reply)
     lost = {key: key_id for key, key_id in receipted.items() if key in missing}
@@ -188,10 +196,10 @@ def _describe_lost(
 
 
 def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow]) -> KeyHistory:
-    """Since when each key exists, by this host's record of it or its entry in the signing register.
+    """Read from the vault how old each key is, and which keys are archived or banned.
 
-    Many write to the vault: what somebody else wrote of a key counts for nothing. And nothing makes a key older than
-    its own file is, or it would be due for ever.
+    The age comes from this host's archive record or from the signing register. Many hosts write to the vault, so other
+    hosts' records are ignored. A key never counts as older than its file, or it would be due forever.
     """
     keys = {}
     for row in rows:
@@ -219,7 +227,7 @@ def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow
 def _find_archived_times(
     revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
 ) -> list[datetime.datetime]:
-    """When the host archived a key, by the records of the archive that its receipt names."""
+    """Return the creation times of the host's archive records for the sealed key that its receipt names."""
     creation_times = []
     for revision in revisions:
         if isinstance(revision, Record) and revision.host == host and revision.sealed_key == sealed_key:
@@ -228,7 +236,7 @@ def _find_archived_times(
 
 
 def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
-    """The time of an entry in the register; none where it is no entry, which counts for nothing here."""
+    """Return a list with the creation time of an entry in the signing register; empty if it is missing or invalid."""
     if not entry:
         return []
     try:
@@ -241,10 +249,10 @@ def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
 
 
 def _read_wish(task: ControllerTask[protocol.Options]) -> Wish:
-    """The wish of a task of key_rotation_info.
+    """Validate and return the options that determine when keys are rotated and removed.
 
     Raises:
-        OptionError, PolicyError: an option, or the policy, is not as it must be.
+        OptionError, PolicyError: An option or the policy is invalid.
     """
     params = task.params
     before = _read_before(params["before"]) if params["before"] else None
@@ -265,7 +273,10 @@ def _read_wish(task: ControllerTask[protocol.Options]) -> Wish:
 
 
 def _read_before(text: str) -> datetime.datetime:
-    """The moment, which has passed: a key that is made before it would be due again, on every run until it comes."""
+    """Parse the option ``before``, and wait for that time if it is a few seconds ahead.
+
+    A later time is refused, because new keys would be due again on every run until then.
+    """
     try:
         before = times.parse(text)
     except FormatError as error:
@@ -282,9 +293,10 @@ def _read_before(text: str) -> datetime.datetime:
 
 
 def _read_policy(task: ControllerTask[protocol.Options]) -> Policy | None:
+    """Load the task's policy, or return None if it has none."""
     if task.policy is None:
         return None
-    # Here, so that a play without a policy loads none of it.
+    # Not at the top: loading the policy code costs about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
     return policy_loading.load_policy(task.policy)

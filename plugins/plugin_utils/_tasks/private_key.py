@@ -2,18 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of private_key.
+"""The controller side of private_key.
 
-1. A vault that cannot be written to is refused before the host makes a key. The host gets a list of the places where an
-   archived key belongs: a key that is missing there is lost, and no other is made in its place (lost_keys.py).
-2. With a policy, what it forbids is refused before anything changes. Then the host does its work in one pass.
-3. Keys that would be removed or replaced, and may have encrypted data, are left as they are and reported. They go only
-   if today's agents can recover them (removal_check.py); then the host is called once more.
-4. Signing keys enter the signing register, on every run: a kill may have come between. The key itself proves that it
-   signs, so that no host can register another's. Then the vault is searched for an archive of the same key (both sides
-   write first and look second); one that exists raises an alarm.
-5. One event says what was made, replaced or removed, and a note that no archived key belongs there any more.
-6. The vault notes the keys' certificates. A key that a rotation replaced is reported, and a banned one fails the task.
+1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
+   keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
+2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
+3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
+   destroyed, in one more call, only if the current agents can recover them (removal_check.py).
+4. Add the signing keys to the signing register, on every run, since an earlier run may have been killed. Each key
+   proves that it signs, so that no host can register another host's key. Then search the vault for an archive of the
+   same key, and raise an alarm if there is one. Registering and archiving both write first and check second.
+5. Write one event for the generated, replaced and removed keys, and note that no archived key is expected there now.
+6. Store the keys' certificates in the vault. Warn of a key that a rotation has replaced, and fail for a banned key.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The whole process; returns the task's result."""
+    """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
     writes_vault = task.vault is not None and not task.check_mode
     if writes_vault:
         task.vault.require_writable()  # 1
@@ -88,10 +88,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
+    """Return the data that the host sent in addition to its result rows; empty if it sent none."""
     return reply.relay or {}
 
 
 def _check_standing(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
+    """Store the keys' certificates in the vault, and return a warning for each key that a rotation has replaced.
+
+    Raises:
+        HostFailed: A key is banned as compromised.
+    """
     key_ids = {}
     for row in reply.results:
         if row["key_id"] and row["state"] == "present":
@@ -115,11 +121,15 @@ def _check_standing(task: ControllerTask[protocol.Options], reply: _Reply) -> li
 def _change_keys(
     task: ControllerTask[protocol.Options], expected: lost_keys.Belonging
 ) -> tuple[_Reply, lost_keys.Belonging]:
-    """The host's reply, and what belongs on the host according to the vault and the receipts."""
+    """Enforce the policy, and have the host change its keys.
+
+    Returns:
+        The host's last reply, and the archived keys that the vault and the receipts expect on the host.
+    """
     if task.policy is None:
         reply, expected = _call_host(task, expected, {})
         return _confirm(task, reply, expected)
-    # Here, so that a play without a policy loads none of it.
+    # Not at the top: loading the policy code costs about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
     items = task.params["keys"]
@@ -140,6 +150,7 @@ def _change_keys(
 def _call_host(
     task: ControllerTask[protocol.Options], expected: lost_keys.Belonging, relay: protocol.ProvisionRequest
 ) -> tuple[_Reply, lost_keys.Belonging]:
+    """Have the host provision its keys; repeat the call if it first needs the locations of archived keys."""
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
 
@@ -156,6 +167,11 @@ def _call_host(
 def _confirm(
     task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.Belonging
 ) -> tuple[_Reply, lost_keys.Belonging]:
+    """Confirm that the keys to destroy are recoverable, if the host asks for that, and let the host continue.
+
+    Returns:
+        The host's last reply, and ``expected`` with the missing keys that the host's receipts expect.
+    """
     unconfirmed = _read_unconfirmed(reply)
     if unconfirmed:
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
@@ -181,6 +197,7 @@ def _read_unconfirmed(reply: _Reply) -> list[Removal]:
 def _write_event(
     task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row], expected: lost_keys.Belonging
 ) -> None:
+    """Write one lifecycle event that lists the changed keys, if there are any."""
     changes = []
     for row in rows:
         if row["changed"]:
@@ -190,6 +207,7 @@ def _write_event(
 
 
 def _describe_change(row: protocol.Row, expected: lost_keys.Belonging) -> str:
+    """Return the text for a changed key in the event log."""
     description = f"{row['action']}: {row['key']}"
     lost_key_id = expected.named.get(row["key"])
     if row["action"] == "created" and lost_key_id:
@@ -198,12 +216,12 @@ def _describe_change(row: protocol.Row, expected: lost_keys.Belonging) -> str:
 
 
 def _is_abandoned(row: protocol.Row) -> bool:
-    """Whether somebody wanted the place to be free, or to have another key than the archived one."""
+    """Return whether the task emptied the key location or put a new key there, so no archived key is expected."""
     return row["action"] in ("created", "replaced") or row["state"] == "absent"
 
 
 def _register(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
-    """Register the keys that sign; raises the alarm for those that are archived."""
+    """Add the signing keys to the vault's signing register, and raise an alarm for those that are archived."""
     signing_keys = _find_signing_keys(task.params["keys"], reply.results)
     if not signing_keys:
         return
@@ -229,7 +247,7 @@ def _register(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
 def _find_signing_keys(
     items: Iterable[protocol.KeyItem], rows: Sequence[protocol.Row]
 ) -> dict[str, tuple[protocol.Row, str]]:
-    """By key ID, the row and usage of each key that signs, by its own mark or by what the user says of it."""
+    """Return, by key ID, the row and usage of each key whose stored usage, or else declared usage, is for signing."""
     signing_keys = {}
     for item, row in zip(items, rows):
         usage = row["usage"] or item["usage"]
@@ -239,6 +257,7 @@ def _find_signing_keys(
 
 
 def _make_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
+    """Build a key's entry for the signing register. The key exists, so its row has all public facts."""
     return SigningKey(
         key_id=cast(str, row["key_id"]),
         usage=usage,
@@ -252,7 +271,10 @@ def _make_entry(host: str, row: protocol.Row, usage: str, created: str, proof: b
 
 
 def _gather_proofs(task: ControllerTask[protocol.Options], reply: _Reply, key_ids: list[str]) -> dict[str, bytes]:
-    """The proof of each key: new keys brought it with them; the host is asked once for the others."""
+    """Return, by key ID, each key's signed statement that it is a signing key.
+
+    The reply has the statements of new keys; one more call to the host fetches the others.
+    """
     proofs = dict(_get_relay(reply).get("proofs", {}))
     missing = [key_id for key_id in key_ids if key_id not in proofs]
     if missing:
@@ -262,5 +284,6 @@ def _gather_proofs(task: ControllerTask[protocol.Options], reply: _Reply, key_id
 
 
 def _decode(pem: str) -> bytes:
+    """Return the DER content of a PEM block."""
     lines = [line for line in pem.splitlines() if not line.startswith("-----")]
     return canonical.decode("".join(lines))
