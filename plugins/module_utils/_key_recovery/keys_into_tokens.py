@@ -95,14 +95,16 @@ class TokenPlaces:
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
         self._tokens = tokens
-        self._places = {}
         for token in tokens.all:
-            token.objects = objects.survey(token.session)  # in full: a key is looked for by its key ID
+            token.objects = objects.survey(token.session)  # all objects, because keys are looked up by key ID
+
+        self._places: dict[str, _Place] = {}
         for item in items:
-            target = tokens.of(_make_name(item))
-            if target is None:
+            target_token = tokens.of(_make_name(item))
+            if target_token is None:
                 raise AssertionError("a missing token is an error where keys are recovered")
-            self._places[item["key_id"]] = _Place(item, uris.parse(item["key"]), target)
+            self._places[item["key_id"]] = _Place(item, uris.parse(item["key"]), target_token)
+
         self._ready: dict[str, _Ready] = {}
         self.warnings: list[str] = []
 
@@ -114,19 +116,21 @@ class TokenPlaces:
             HalvesDiffer: what looks like this key has only its public half.
             KeyUnreadable: somebody else's object with this public half is not whole.
         """
-        place = self._places[key_id]
-        private = [key for key in place.token.objects if key.kind == "private_key" and not _is_part(key, place, key_id)]
-        mine = [key for key in private if key.key_id == key_id]
-        if mine and place.uri.label not in (None, mine[0].label):
+        target = self._places[key_id]
+        matching = [key for key in _list_private_keys(target, key_id) if key.key_id == key_id]
+        if not matching:
+            if target.uri.label is not None:
+                self._require_free(target, key_id, target.uri.label)
+            return False
+
+        if target.uri.label not in (None, matching[0].label):
             raise KeyExists(
-                f"{place.item['key']}: the token already has this key, as {mine[0].label!r}; a second copy is not "
+                f"{target.item['key']}: the token already has this key, as {matching[0].label!r}; a second copy is not "
                 "created"
             )
-        for key in mine:
+        for key in matching:
             token_halves.prove(key)
-        if not mine and place.uri.label is not None:
-            self._require_free(place, key_id, place.uri.label)
-        return bool(mine)
+        return True
 
     def prove(self, key_id: str, request: RecoveryRequest, wrapped: Wrapped, record: Record) -> None:
         """Unwrap a key from a token, for a trial, and see that it is the right one.
@@ -135,21 +139,22 @@ class TokenPlaces:
             OpenError: no agent's session key unwraps it.
             WrongKeyRecovered: it is another key.
         """
-        place = self._places[key_id]
-        new = self._make_trial_key(key_id, record)
+        target = self._places[key_id]
+        new_key = self._make_trial_key(key_id, record)
         envelope = Envelope(wrapped.wrapping, wrapped.blob)
+        ephemeral_key = unwrapping.find_one_time_key(target.token.objects, request.token_key)
+
         problems = []
-        one_time = unwrapping.find_one_time_key(place.token.objects, request.token_key)
-        for agent, released in wrapped.session_keys:
+        for agent, encrypted_key in wrapped.session_keys:
             try:
-                session_key = unwrapping.unwrap_session_key(one_time.handle, released, request.token_key_hash)
-                _try(envelope, session_key, new, key_id)
+                session_key = unwrapping.unwrap_session_key(ephemeral_key.handle, encrypted_key, request.token_key_hash)
+                _try(envelope, session_key, new_key, key_id)
             except OpenError as error:
                 problems.append(f"agent {agent!r}: {error}")
             else:
-                self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new, record))
+                self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new_key, record))
                 return
-        raise OpenError(f"the key cannot be unwrapped in the token {place.token.facts.label!r}: {'; '.join(problems)}")
+        raise OpenError(f"the key cannot be unwrapped in the token {target.token.facts.label!r}: {'; '.join(problems)}")
 
     def take_in(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
         """The same for a key that was archived from a file: its plaintext is in this process, as the file's was.
@@ -157,24 +162,27 @@ class TokenPlaces:
         Raises:
             OpenError: the token unwraps it in no way that is known here.
         """
-        place = self._places[key_id]
-        new = self._make_trial_key(key_id, record)
-        one_time = unwrapping.find_one_time_key(place.token.objects, request.token_key)
-        content = key_file.to_cryptography(key).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
+        target = self._places[key_id]
+        new_key = self._make_trial_key(key_id, record)
+        ephemeral_key = unwrapping.find_one_time_key(target.token.objects, request.token_key)
+        pkcs8 = key_file.to_cryptography(key).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
+
         problems = []
         for wrapping in wrapped_key_open.WRITABLE:
             secret = os.urandom(32)
-            released = wrapped_key_open.encrypt_to_token(secret, request.token_key, request.token_key_hash)
-            session_key = unwrapping.unwrap_session_key(one_time.handle, released, request.token_key_hash)
-            envelope = Envelope(wrapping, wrapped_key_open.wrap(secret, wrapping, content))
+            encrypted_key = wrapped_key_open.encrypt_to_token(secret, request.token_key, request.token_key_hash)
+            session_key = unwrapping.unwrap_session_key(ephemeral_key.handle, encrypted_key, request.token_key_hash)
+            envelope = Envelope(wrapping, wrapped_key_open.wrap(secret, wrapping, pkcs8))
             try:
-                _try(envelope, session_key, new, key_id)
+                _try(envelope, session_key, new_key, key_id)
             except OpenError as error:
                 problems.append(str(error))
             else:
-                self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new, record))
+                self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new_key, record))
                 return
-        raise OpenError(f"the key cannot be imported into the token {place.token.facts.label!r}: {'; '.join(problems)}")
+        raise OpenError(
+            f"the key cannot be imported into the token {target.token.facts.label!r}: {'; '.join(problems)}"
+        )
 
     def write(self, key_id: str) -> None:
         """Make the token's own object of a key that has shown that it is the right one.
@@ -182,22 +190,29 @@ class TokenPlaces:
         Raises:
             TokenError: the token refuses, or made it otherwise; nothing is left of it.
         """
-        place = self._places[key_id]
-        ready = self._ready[key_id]
-        for leftover in place.token.objects:  # what a killed run left; the private half first, as always
-            if _is_part(leftover, place, key_id):
+        target = self._places[key_id]
+        verified = self._ready[key_id]
+
+        # Remove what an interrupted run left behind; as always, the private key first.
+        for leftover in target.token.objects:
+            if _is_part(leftover, target, key_id):
                 key_pairs.destroy_object(leftover)
                 self.warnings.append(
-                    f"{place.item['key']}: the token had only a part of the key {leftover.label!r}, because an "
+                    f"{target.item['key']}: the token had only a part of the key {leftover.label!r}, because an "
                     "earlier run was interrupted while writing the key; that part was removed, and the key recovered "
                     "again"
                 )
-        for half in place.token.objects:
-            if half.kind == "public_key" and half.key_id == key_id and half.object_id == ready.new.object_id.hex():
-                key_pairs.destroy_object(half)
+        for leftover in target.token.objects:
+            is_own_public_key = leftover.kind == "public_key" and leftover.key_id == key_id
+            if is_own_public_key and leftover.object_id == verified.new.object_id.hex():
+                key_pairs.destroy_object(leftover)
+
         unwrapping.restore(
-            *(place.token.session, ready.session_key, ready.envelope, ready.new),
-            check=lambda made: _require_answer(made, ready.new.public_key, key_id),
+            target.token.session,
+            verified.session_key,
+            verified.envelope,
+            verified.new,
+            check=lambda created: _require_answer(created, verified.new.public_key, key_id),
         )
 
     def remove_one_time_keys(self, token_key: bytes | None) -> None:
@@ -205,35 +220,36 @@ class TokenPlaces:
         for token in self._tokens.all:
             unwrapping.remove_one_time_keys(token.objects, times.now(), token_key)
 
-    def _add_label(self, key_id: str, new: NewKey, record: Record) -> NewKey:
+    def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
         """With its label. Only here, when the revision has shown that it is true: a forged one names what it likes."""
-        place = self._places[key_id]
-        label = place.uri.label or _read_archived_label(record)
+        target = self._places[key_id]
+        label = target.uri.label or _read_archived_label(record)
         if label is None:
             raise OptionError(
-                f"key: {place.item['key']}: name the key by object=; it was archived from a file, so it has no label"
+                f"key: {target.item['key']}: name the key by object=; it was archived from a file, so it has no label"
             )
-        self._require_free(place, key_id, label)
-        return replace(new, label=label)
+        self._require_free(target, key_id, label)
+        return replace(new_key, label=label)
 
     def _make_trial_key(self, key_id: str, record: Record) -> NewKey:
-        place = self._places[key_id]
+        target = self._places[key_id]
         algorithm = identity.algorithm_of(record.public_key)
         if not algorithm.startswith(("rsa-", "ec-p")):
             raise AlgorithmError(
                 f"key {key_id[:16]}... is of the type {algorithm}, which tokens cannot unwrap; recover it into a file"
             )
-        object_id = _make_object_id(place, key_id)
-        extractable = bool(place.item["extractable"])
+        object_id = _make_object_id(target, key_id)
+        extractable = bool(target.item["extractable"])
         return NewKey(record.usage, algorithm, record.public_key, key_id[:16], object_id, extractable)
 
-    def _require_free(self, place: _Place, key_id: str, label: str) -> None:
-        private = [key for key in place.token.objects if key.kind == "private_key"]
-        taken = {key.label for key in private if not _is_part(key, place, key_id)}
-        coming = {ready.new.label for key_id, ready in self._ready.items() if self._places[key_id].token is place.token}
-        if label in taken | coming:
+    def _require_free(self, target: _Place, key_id: str, label: str) -> None:
+        used_labels = {key.label for key in _list_private_keys(target, key_id)}
+        for other_id, verified in self._ready.items():
+            if self._places[other_id].token is target.token:
+                used_labels.add(verified.new.label)
+        if label in used_labels:
             raise KeyExists(
-                f"{place.item['key']}: the token has, or is about to receive, another key {label!r}, which is not "
+                f"{target.item['key']}: the token has, or is about to receive, another key {label!r}, which is not "
                 "overwritten; give another object="
             )
 
@@ -254,23 +270,31 @@ def opened(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenPlaces]:
 
 def ask_for(item: TokenItem) -> Asked:
     """An item on a token; without a label it is looked for by its key ID."""
-    named = uris.parse(item["key"])
-    if named.label is not None or named.module_path is None or (named.token, named.serial) == (None, None):
-        named = reference.parse(item["key"]).uri
-    pin = session.choose_pin(item["pin"], named)
-    return Asked(_make_name(item), replace(named, label=named.label or _make_name(item)), pin)
+    uri = uris.parse(item["key"])
+    lacks_token = uri.token is None and uri.serial is None
+    if uri.label is not None or uri.module_path is None or lacks_token:
+        uri = reference.parse(item["key"]).uri  # the usual checks of a key reference apply
+    pin = session.choose_pin(item["pin"], uri)
+    name = _make_name(item)
+    return Asked(name, replace(uri, label=uri.label or name), pin)
 
 
-def _make_object_id(place: _Place, key_id: str) -> bytes:
-    return place.uri.object_id or bytes.fromhex(key_id)[:20]
+def _make_object_id(target: _Place, key_id: str) -> bytes:
+    return target.uri.object_id or bytes.fromhex(key_id)[:20]
 
 
-def _is_part(item: TokenObject, place: _Place, key_id: str) -> bool:
+def _list_private_keys(target: _Place, key_id: str) -> list[TokenObject]:
+    """Return the token's private keys, without the leftovers of an interrupted write of this key."""
+    private_keys = [key for key in target.token.objects if key.kind == "private_key"]
+    return [key for key in private_keys if not _is_part(key, target, key_id)]
+
+
+def _is_part(item: TokenObject, target: _Place, key_id: str) -> bool:
     """Whether it is what an ended run left of this key's private half: without numbers, and with the ID that it gets.
 
     Somebody else's unfinished object stays, and so does everything that could be a key.
     """
-    return leftovers.is_part(item) and item.object_id == _make_object_id(place, key_id).hex()
+    return leftovers.is_part(item) and item.object_id == _make_object_id(target, key_id).hex()
 
 
 def _make_name(item: TokenItem) -> str:
@@ -280,15 +304,17 @@ def _make_name(item: TokenItem) -> str:
 def _read_archived_label(record: Record) -> str | None:
     """The label under which the key was archived. Only the record says it, so it is no more than a name."""
     try:
-        return reference.parse(record.place).uri.label if reference.is_token(record.place) else None
+        if not reference.is_token(record.place):
+            return None
+        return reference.parse(record.place).uri.label
     except KeyReferenceError:
         return None
 
 
-def _try(envelope: Envelope, session_key: Any, new: NewKey, key_id: str) -> None:
-    trial = unwrapping.unwrap_for_a_trial(session_key, envelope, new)
+def _try(envelope: Envelope, session_key: Any, new_key: NewKey, key_id: str) -> None:
+    trial = unwrapping.unwrap_for_a_trial(session_key, envelope, new_key)
     try:
-        _require_answer(trial, new.public_key, key_id)
+        _require_answer(trial, new_key.public_key, key_id)
     finally:
         trial.handle.destroy()
 
@@ -297,7 +323,8 @@ def _require_answer(key: TokenObject, public_key: bytes, key_id: str) -> None:
     """Raise WrongKeyRecovered unless the key decrypts, or agrees on, what was made for its public key just now."""
     try:
         challenge, expected = possession.make_challenge(public_key, key_id)
-        possession.check_answer(expected, possession.answer_challenge(card.make_usable(key), key_id, challenge))
+        answer = possession.answer_challenge(card.make_usable(key), key_id, challenge)
+        possession.check_answer(expected, answer)
     except (PossessionNotProven, TokenError, FormatError) as error:
         raise WrongKeyRecovered(
             f"the key that was unwrapped in the token is not the key {key_id[:16]}...: it fails a challenge with that "

@@ -50,27 +50,31 @@ def load_open(state_dir: str, request_id: str, key_ids: list[str]) -> open_reque
         RequestExpired: its time is over.
         RequestMismatch: it does not ask for all of the keys.
     """
-    opened = open_requests.load(state_dir, request_id)
-    requests.require_open(opened.request, times.now())
-    foreign = [key_id for key_id in key_ids if key_id not in opened.request.key_ids]
-    if foreign:
-        raise RequestMismatch(f"the recovery request does not ask for {', '.join(foreign)}; create a request that does")
-    return opened
+    pending = open_requests.load(state_dir, request_id)
+    requests.require_open(pending.request, times.now())
+    unrequested = [key_id for key_id in key_ids if key_id not in pending.request.key_ids]
+    if unrequested:
+        raise RequestMismatch(
+            f"the recovery request does not ask for {', '.join(unrequested)}; create a request that does"
+        )
+    return pending
 
 
 def hand_out_layer_key(state_dir: str, request_id: str, relay: LayerKeyRequest) -> FlowResult[LayerKeyReply, None]:
     """The request's ML-KEM key, for the controller: it takes the layer off what the agents have released."""
-    opened = open_requests.find(state_dir, request_id)
-    if opened is None or not opened.post_quantum_key:
+    pending = open_requests.find(state_dir, request_id)
+    if pending is None or not pending.post_quantum_key:
         return FlowResult(False, [], relay=LayerKeyReply(post_quantum_key=""))
+
     nonce = os.urandom(12)
-    sealed = AESGCM(canonical.decode(relay["secret"])).encrypt(nonce, opened.post_quantum_key, None)
-    return FlowResult(False, [], relay=LayerKeyReply(post_quantum_key=canonical.encode(nonce + sealed)))
+    cipher = AESGCM(canonical.decode(relay["secret"]))
+    ciphertext = cipher.encrypt(nonce, pending.post_quantum_key, None)
+    return FlowResult(False, [], relay=LayerKeyReply(post_quantum_key=canonical.encode(nonce + ciphertext)))
 
 
 def open_key(
     key_id: str,
-    opened: open_requests.OpenRequest,
+    pending: open_requests.OpenRequest,
     relay: KeysRequest,
     prove: Callable[[approved_keys.Wrapped, record.Record], None] | None = None,
 ) -> approved_keys.Opened:
@@ -84,68 +88,82 @@ def open_key(
         QuorumNotReached, ShareMismatch, WrongKeyRecovered: as ``approved_keys.open_with_quorum``.
     """
     relayed = relay["keys"][key_id]
-    one_time_key = _read_one_time_key(opened)
+    ephemeral_key = _read_one_time_key(pending)
     if relayed["frozen"]:
         raise FrozenRefused(f"key {key_id[:16]}... is frozen: {relayed['frozen']}")
-    return approved_keys.open_with_quorum(
-        approved_keys.Case(
-            request_id=opened.request_id,
-            request=opened.request,
-            key_id=key_id,
-            one_time_key=one_time_key,
-            records=tuple(parse_records(relayed["records"], key_id)),
-            sealed_keys={name: canonical.decode(text) for name, text in relayed["sealed"].items()},
-            approvals={
-                agent: [canonical.decode(text) for text in texts] for agent, texts in relayed["approvals"].items()
-            },
-            inner={digest: canonical.decode(text) for digest, text in relayed.get("inner", {}).items()},
-            prove=prove,
-        )
+
+    records = parse_records(relayed["records"], key_id)
+    sealed_keys = _decode_values(relayed["sealed"])
+    approvals = {}
+    for agent_id, encoded_envelopes in relayed["approvals"].items():
+        approvals[agent_id] = [canonical.decode(text) for text in encoded_envelopes]
+
+    case = approved_keys.Case(
+        request_id=pending.request_id,
+        request=pending.request,
+        key_id=key_id,
+        one_time_key=ephemeral_key,
+        records=tuple(records),
+        sealed_keys=sealed_keys,
+        approvals=approvals,
+        inner=_decode_values(relayed.get("inner", {})),
+        prove=prove,
     )
+    return approved_keys.open_with_quorum(case)
 
 
-def require_agreed(opened: open_requests.OpenRequest | None, params: key_recovery.Options) -> None:
+def _decode_values(encoded: dict[str, str]) -> dict[str, bytes]:
+    """Return the dictionary with its values decoded from base64."""
+    return {digest: canonical.decode(text) for digest, text in encoded.items()}
+
+
+def require_agreed(pending: open_requests.OpenRequest | None, params: key_recovery.Options) -> None:
     """Raise RequestMismatch where the keys are not those of the request: before a library is loaded or a key opened.
 
     A token must be one that the request names. With ``into``, every key that it asks for must have been brought.
     """
-    if opened is None:
+    if pending is None:
         return
     items = params["keys"] or []
-    require_places(opened, [item for item in items if reference.is_token(item["key"])])
-    brought = {item["key_id"] for item in items}
-    left_out = [key_id for key_id in opened.request.key_ids if key_id not in brought]
-    if params["into"] is not None and left_out:
+    token_items = [item for item in items if reference.is_token(item["key"])]
+    require_places(pending, token_items)
+
+    listed = {item["key_id"] for item in items}
+    omitted = [key_id for key_id in pending.request.key_ids if key_id not in listed]
+    if params["into"] is not None and omitted:
         raise RequestMismatch(
-            f"the recovery request also asks for {', '.join(left_out)}: the vault's copy of it was changed, and "
+            f"the recovery request also asks for {', '.join(omitted)}: the vault's copy of it was changed, and "
             "nothing was written"
         )
 
 
-def require_places(opened: open_requests.OpenRequest, items: list[key_recovery.KeyItem]) -> None:
+def require_places(pending: open_requests.OpenRequest, items: list[key_recovery.KeyItem]) -> None:
     """Raise RequestMismatch for a place that the agents did not see."""
     for item in items:
-        requested = opened.request.place_of(item["key_id"])
-        place = item["key"]
-        if requested != place and (requested or reference.is_token(place)):
+        requested = pending.request.place_of(item["key_id"])
+        location = item["key"]
+        if requested != location and (requested or reference.is_token(location)):
             raise RequestMismatch(
-                f"{place}: the recovery request that the agents saw sends key {item['key_id'][:16]}... to "
+                f"{location}: the recovery request that the agents saw sends key {item['key_id'][:16]}... to "
                 f"{requested or 'a file'}; recover it there, or create a new request"
             )
 
 
-def list_unclosed(state_dir: str, request_id: str, back: set[str]) -> list[str]:
+def list_unclosed(state_dir: str, request_id: str, recovered_ids: set[str]) -> list[str]:
     """Those of the keys that are back which the open request does not note as such."""
-    opened = open_requests.find(state_dir, request_id)
-    return sorted(back & set(opened.request.key_ids) - set(opened.recovered)) if opened else []
+    pending = open_requests.find(state_dir, request_id)
+    if pending is None:
+        return []
+    outstanding = set(pending.request.key_ids) - set(pending.recovered)
+    return sorted(recovered_ids & outstanding)
 
 
-def _read_one_time_key(opened: open_requests.OpenRequest) -> object:
+def _read_one_time_key(pending: open_requests.OpenRequest) -> object:
     try:
-        return serialization.load_der_private_key(opened.one_time_key, None)
+        return serialization.load_der_private_key(pending.one_time_key, None)
     except (ValueError, TypeError) as error:
         raise StateError(
-            f"the ephemeral key of recovery request {opened.request_id} is damaged; create a new request"
+            f"the ephemeral key of recovery request {pending.request_id} is damaged; create a new request"
         ) from error
 
 

@@ -58,20 +58,21 @@ def find_missing_folder(into: IntoOption | None) -> str:
         return ""
     if not os.path.isabs(into["folder"]):
         raise OptionError(f"into: {into['folder']!r} is not an absolute path; begin it with /")
-    folder = os.path.normpath(into["folder"])
-    return "" if os.path.isdir(folder) else folder
+    directory = os.path.normpath(into["folder"])
+    return "" if os.path.isdir(directory) else directory
 
 
-def check_target(path: str, options: KeyItem, new_folder: str) -> None:
+def check_target(path: str, options: KeyItem, new_directory: str) -> None:
     """Raise FileError unless the file can be created; of a folder that is still to be made, only the owner counts."""
-    if new_folder and os.path.dirname(path) == new_folder:
-        file_owners.check_may_give(*file_owners.find_owner_ids(options["owner"], options["group"]))
+    if new_directory and os.path.dirname(path) == new_directory:
+        user_id, group_id = file_owners.find_owner_ids(options["owner"], options["group"])
+        file_owners.check_may_give(user_id, group_id)
     else:
         safe_files.check_target(path, options["owner"], options["group"])
 
 
 def gather(
-    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_folder: str
+    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str
 ) -> dict[str, Certificates]:
     """By key ID, what there is and what is to be written.
 
@@ -83,14 +84,35 @@ def gather(
         OptionError: a file is named that two keys would share, or a path that is not absolute.
         FileError: one cannot be written, or holds something else.
     """
-    items = [{**item, "certificate": None} if key_bundles.is_wanted(item) else item for item in items]
-    places = [path for item in items for path in _find_paths(item).values()]
-    keys = {item["key"] for item in items}
-    if len({*places, *keys}) < len(places) + len(keys):
+    items = [_drop_bundled_certificate(item) for item in items]
+    _require_distinct_files(items)
+
+    by_key_id = {}
+    for item in items:
+        key_id = item["key_id"]
+        by_key_id[key_id] = _gather_for_key(item, records.get(key_id, ()), new_directory)
+    return by_key_id
+
+
+def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
+    """Return the item without its option ``certificate`` if that names the key's own file."""
+    if key_bundles.is_wanted(item):
+        return {**item, "certificate": None}
+    return item
+
+
+def _require_distinct_files(items: Sequence[KeyItem]) -> None:
+    """Raise OptionError if a certificate file is named twice, or is also a key file."""
+    certificate_paths: list[str] = []
+    for item in items:
+        certificate_paths.extend(_find_paths(item).values())
+    key_locations = {item["key"] for item in items}
+
+    distinct = key_locations.union(certificate_paths)
+    if len(distinct) < len(certificate_paths) + len(key_locations):
         raise OptionError(
             "certificates_path, certificate: a file is named twice; every key needs its own certificate file"
         )
-    return {item["key_id"]: _gather_for_key(item, records.get(item["key_id"], ()), new_folder) for item in items}
 
 
 def _find_paths(item: KeyItem) -> dict[str, str]:
@@ -99,56 +121,70 @@ def _find_paths(item: KeyItem) -> dict[str, str]:
     return {option: path for option, path in paths.items() if path}
 
 
-def _gather_for_key(item: KeyItem, records: Sequence[Record], new_folder: str) -> Certificates:
-    known = archived_certificates.list_of_key(records, item["key_id"])
+def _gather_for_key(item: KeyItem, records: Sequence[Record], new_directory: str) -> Certificates:
+    archived = archived_certificates.list_of_key(records, item["key_id"])
     for option, path in _find_paths(item).items():
         if not os.path.isabs(path):
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
+
     files = []
     if item["certificates_path"]:
-        seen = safe_files.read_existing(item["certificates_path"])
-        existing = _read(seen, item["key_id"])
-        wanted = archived_certificates.sort_newest_first({*known, *existing})
-        if set(wanted) != set(existing):
-            files.append(_make_file(item, item["certificates_path"], wanted, seen, new_folder))
+        existing_file = safe_files.read_existing(item["certificates_path"])
+        existing = _read(existing_file, item["key_id"])
+        desired = archived_certificates.sort_newest_first({*archived, *existing})
+        if set(desired) != set(existing):
+            files.append(_make_file(item, item["certificates_path"], desired, existing_file, new_directory))
+
     certificate_path = item.get("certificate")
-    if certificate_path and known and safe_files.read_existing(certificate_path) is None:
-        files.append(_make_file(item, certificate_path, known[:1], None, new_folder))
-    return Certificates(known, tuple(files))
+    if certificate_path and archived and safe_files.read_existing(certificate_path) is None:
+        files.append(_make_file(item, certificate_path, archived[:1], None, new_directory))
+    return Certificates(archived, tuple(files))
 
 
 def _make_file(
-    item: KeyItem, path: str, wanted: Sequence[bytes], seen: safe_files.ExistingFile | None, new_folder: str
+    item: KeyItem,
+    path: str,
+    certificates: Sequence[bytes],
+    existing_file: safe_files.ExistingFile | None,
+    new_directory: str,
 ) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
-    check_target(path, item, new_folder)
-    protection = choose_next_protection(seen, None, item["owner"], item["group"], new_mode=_MODE, widest=0o777)
-    return safe_files.NewFile(path, archived_certificates.as_pem(wanted), **protection, inherits=True), seen
+    check_target(path, item, new_directory)
+    protection = choose_next_protection(existing_file, None, item["owner"], item["group"], new_mode=_MODE, widest=0o777)
+    new_file = safe_files.NewFile(path, archived_certificates.as_pem(certificates), **protection, inherits=True)
+    return new_file, existing_file
 
 
-def _read(seen: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
-    if seen is None:
+def _read(existing_file: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
+    if existing_file is None:
         return ()
     try:
-        return archived_certificates.in_file(seen.content, key_id, seen.path)
+        return archived_certificates.in_file(existing_file.content, key_id, existing_file.path)
     except FormatError as error:
         raise FileError(f"certificates_path: {error}; it is left as it is, so name another file") from error
 
 
 def diff(certificates: Mapping[str, Certificates]) -> list[Diff]:
     """Per file that is written, whose certificates it gets."""
-    return [
-        {
-            "before_header": file.path,
-            "after_header": file.path,
-            "before": {"certificates_of": key_id if seen else None},
-            "after": {"certificates_of": key_id},
-        }
-        for key_id, of_key in certificates.items()
-        for file, seen in of_key.files
-    ]
+    diffs: list[Diff] = []
+    for key_id, key_certificates in certificates.items():
+        for new_file, existing_file in key_certificates.files:
+            diffs.append(
+                {
+                    "before_header": new_file.path,
+                    "after_header": new_file.path,
+                    "before": {"certificates_of": key_id if existing_file else None},
+                    "after": {"certificates_of": key_id},
+                }
+            )
+    return diffs
 
 
 def write(certificates: Mapping[str, Certificates]) -> None:
     """Write what is to be written, each file whole and at once."""
-    wanted = [pair for of_key in certificates.values() for pair in of_key.files]
-    safe_files.replace_all([file for file, dummy in wanted], [seen for dummy, seen in wanted])
+    new_files = []
+    existing_files = []
+    for key_certificates in certificates.values():
+        for new_file, existing_file in key_certificates.files:
+            new_files.append(new_file)
+            existing_files.append(existing_file)
+    safe_files.replace_all(new_files, existing_files)

@@ -57,10 +57,11 @@ def opened(items: list[TokenItem], lock_in: str | None) -> Iterator[RequestToken
             raise OptionError(
                 "keys: all keys of a recovery request must go into the same token; create a request for each token"
             )
-        if not tokens.all[0].copies:
+        token = tokens.all[0]
+        if not token.copies:
             raise NotWrappable(
                 f"{items[0]['key']}: a card cannot unwrap keys; recover the key into a file, and import it into the "
                 "card with key_export"
             )
-        tokens.all[0].objects = objects.survey(tokens.all[0].session)
-        yield RequestToken(tokens.all[0])
+        token.objects = objects.survey(token.session)
+        yield RequestToken(token)

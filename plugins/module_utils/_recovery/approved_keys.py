@@ -42,8 +42,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Tally, count_votes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
-#: An agent whose approval counts, its share, and the session key that it released, if the key is from a token.
-_Voice = tuple[RecordedAgent, Share, bytes]
+
+@dataclass(frozen=True)
+class _Vote:
+    """A valid approval, with its decrypted share.
+
+    Attributes:
+        session_key: The encrypted session key that the agent released; empty unless the key is from a token.
+    """
+
+    agent: RecordedAgent
+    share: Share = field(repr=False)
+    session_key: bytes = field(repr=False)
 
 
 @dataclass(frozen=True)
@@ -118,25 +128,28 @@ def open_with_quorum(case: Case) -> Opened:
         WrongKeyRecovered: when a quorum opened something, and it never was this key.
     """
     problems: list[KeyopsError] = []
-    # By group name: the approvals still needed in the record that is nearest to a quorum, and who has given one.
-    missing: dict[str, tuple[int, str]] = {}
-    for record in sorted(case.records, key=lambda item: -item.number):
+    # By group name, for the revision that is nearest to a quorum: how many approvals are missing, and whose.
+    fewest_needed: dict[str, int] = {}
+    explanations: dict[str, str] = {}
+
+    for record in sorted(case.records, key=lambda revision: -revision.number):
         if record.key_owner != case.request.key_owner:
             problems.append(ShareMismatch(f"record {record.number} names a different key owner than the request"))
             continue
         for group in record.groups:
             tally = _count_approvals(case, record, group, problems)
-            shares = list(tally.votes.values())
+            votes: list[_Vote] = list(tally.votes.values())
             if not tally.has_quorum:
-                needed = group.threshold - len(shares)
-                if group.name not in missing or needed < missing[group.name][0]:
-                    missing[group.name] = (needed, _explain_missing(group, shares))
+                needed = group.threshold - len(votes)
+                if group.name not in fewest_needed or needed < fewest_needed[group.name]:
+                    fewest_needed[group.name] = needed
+                    explanations[group.name] = _explain_missing(group, votes)
                 continue
             try:
-                return _open(case, record, group, shares, problems)
+                return _open(case, record, group, votes, problems)
             except (RecoveryError, FormatError, KeyUnreadable) as error:
                 problems.append(error)
-    raise _choose_failure(case, problems, [text for _needed, text in missing.values()])
+    raise _choose_failure(case, problems, list(explanations.values()))
 
 
 def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
@@ -145,16 +158,17 @@ def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems:
     def report(agent: RecordedAgent, error: KeyopsError) -> None:
         problems.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
 
-    def accept(agent: RecordedAgent, approval: approvals.Approval) -> _Voice | None:
-        failed: list[KeyopsError] = []
+    def accept(agent: RecordedAgent, approval: approvals.Approval) -> _Vote | None:
+        failures: list[KeyopsError] = []
         for layered in approval.shares:
             try:
                 released = _take_inner(layered, case.inner)
-                if (released.group, released.sealed_key) == (group.name, record.sealed_key):
-                    return agent, _open_released(case, record, group, agent, approval, released), released.wrapped_key
-            except (RecoveryError, FormatError) as error:  # another one may fit: a group has new shares since
-                failed.append(error)
-        for failure in failed:
+                if released.group == group.name and released.sealed_key == record.sealed_key:
+                    share = _open_released(case, record, group, agent, approval, released)
+                    return _Vote(agent, share, released.wrapped_key)
+            except (RecoveryError, FormatError) as error:  # after a resharing, another share may still match
+                failures.append(error)
+        for failure in failures:
             report(agent, failure)
         return None
 
@@ -171,7 +185,8 @@ def _open_released(
     released: approvals.ReleasedShare,
 ) -> Share:
     """The share of this agent in this group, as the record has it."""
-    share = share_text.parse(cms_open.open_with_key(released.message, case.one_time_key, case.request.one_time_key))
+    plaintext = cms_open.open_with_key(released.message, case.one_time_key, case.request.one_time_key)
+    share = share_text.parse(plaintext)
     check_share(share, record, group, agent)
     if share.wrapped:
         _check_target(case, approval, released)
@@ -186,13 +201,19 @@ def _take_inner(released: approvals.ReleasedShare, inner: dict[str, bytes]) -> a
     """
     if not released.message_digest:
         return released
-    parts = [inner.get(digest, b"") for digest in (released.message_digest, released.wrapped_key_digest)]
-    for digest, part in zip((released.message_digest, released.wrapped_key_digest), parts):
-        if digest and canonical.hash_bytes(part) != digest:
-            raise OpenError(
-                "its post-quantum layer was not decrypted: run again on a controller with cryptography 48 or later"
-            )
-    return replace(released, message=parts[0], wrapped_key=parts[1])
+    message = _get_layer_content(inner, released.message_digest)
+    wrapped_key = _get_layer_content(inner, released.wrapped_key_digest)
+    return replace(released, message=message, wrapped_key=wrapped_key)
+
+
+def _get_layer_content(contents: dict[str, bytes], digest: str) -> bytes:
+    """Return the decrypted content of a post-quantum layer, and verify it against ``digest`` unless that is empty."""
+    content = contents.get(digest, b"")
+    if digest and canonical.hash_bytes(content) != digest:
+        raise OpenError(
+            "its post-quantum layer was not decrypted: run again on a controller with cryptography 48 or later"
+        )
+    return content
 
 
 def _check_target(case: Case, approval: approvals.Approval, released: approvals.ReleasedShare) -> None:
@@ -203,21 +224,23 @@ def _check_target(case: Case, approval: approvals.Approval, released: approvals.
         raise ApprovalMismatch("the agent has released no session key for a key from a token")
 
 
-def _open(
-    case: Case, record: Record, group: RecordedGroup, shares: list[_Voice], problems: list[KeyopsError]
-) -> Opened:
-    message = case.sealed_keys.get(record.sealed_key)
-    if message is None:
+def _open(case: Case, record: Record, group: RecordedGroup, votes: list[_Vote], problems: list[KeyopsError]) -> Opened:
+    sealed_key = case.sealed_keys.get(record.sealed_key)
+    if sealed_key is None:
         raise WrongKeyRecovered(f"the sealed key that record {record.number} refers to is missing from the vault")
-    used = shares[: group.threshold]
-    content = open_key.combine_and_open(message, record.sealed_key, [share for _agent, share, _key in used])
-    session_keys = tuple((agent.name, wrapped_key) for agent, _share, wrapped_key in used)
-    agent_ids = tuple(agent.agent_id for agent, _share, _key in used)
-    agents_and_problems = (tuple(name for name, _key in session_keys), tuple(str(error) for error in problems))
+    quorum = votes[: group.threshold]
+    content = open_key.combine_and_open(sealed_key, record.sealed_key, [vote.share for vote in quorum])
+
+    session_keys = tuple((vote.agent.name, vote.session_key) for vote in quorum)
+    agent_names = tuple(vote.agent.name for vote in quorum)
+    agent_ids = tuple(vote.agent.agent_id for vote in quorum)
+    messages = tuple(str(error) for error in problems)
+
     if record.wrapping and case.prove:
         wrapped = Wrapped(record.wrapping, content, session_keys)
         case.prove(wrapped, record)
-        return Opened(None, record, group.name, *agents_and_problems, wrapped, agent_ids)
+        return Opened(None, record, group.name, agent_names, messages, wrapped, agent_ids)
+
     if record.wrapping:
         content = _unwrap(case, record.wrapping, content, session_keys)
     key = key_file.load(content, None)
@@ -226,7 +249,7 @@ def _open(
         raise WrongKeyRecovered(
             f"record {record.number} is invalid: it decrypts to the key {key.facts.key_id}, not to {case.key_id}"
         )
-    return Opened(key, record, group.name, *agents_and_problems, agent_ids=agent_ids)
+    return Opened(key, record, group.name, agent_names, messages, agent_ids=agent_ids)
 
 
 def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[str, bytes], ...]) -> bytes:
@@ -234,18 +257,18 @@ def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[st
     # Not at the top: hosts whose keys are from files load nothing of it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-    failed: list[str] = []
-    for agent, released in session_keys:
+    failures: list[str] = []
+    for agent, encrypted_key in session_keys:
         try:
-            session_key = cms_open.open_with_key(released, case.one_time_key, case.request.one_time_key)
+            session_key = cms_open.open_with_key(encrypted_key, case.one_time_key, case.request.one_time_key)
             return wrapped_key_open.unwrap(session_key, wrapping, blob)
         except FormatError as error:
-            failed.append(f"agent {agent!r}: {error}")
-    raise OpenError(f"no agent has released the session key of this key: {'; '.join(failed)}")
+            failures.append(f"agent {agent!r}: {error}")
+    raise OpenError(f"no agent has released the session key of this key: {'; '.join(failures)}")
 
 
-def _explain_missing(group: RecordedGroup, shares: list[_Voice]) -> str:
-    approved = [agent.name for agent, _share, _key in shares]
+def _explain_missing(group: RecordedGroup, votes: list[_Vote]) -> str:
+    approved = [vote.agent.name for vote in votes]
     others = [agent.name for agent in group.agents if agent.name not in approved]
     return (
         f"group {group.name!r} has {len(approved)} of {group.threshold} approvals"
@@ -253,8 +276,13 @@ def _explain_missing(group: RecordedGroup, shares: list[_Voice]) -> str:
     )
 
 
-def _choose_failure(case: Case, problems: list[KeyopsError], missing: list[str]) -> KeyopsError:
-    reasons = "; ".join([*missing, *(str(error) for error in problems)]) or "the vault has no record of it"
-    kind = type(problems[-1]) if problems else QuorumNotReached
-    remedy = ". If replies are in the inbox, store them with the playbook agents" if missing and not problems else ""
-    return kind(f"key {case.key_id[:16]}... cannot be recovered: {reasons}{remedy}")
+def _choose_failure(case: Case, problems: list[KeyopsError], missing_approvals: list[str]) -> KeyopsError:
+    messages = missing_approvals + [str(error) for error in problems]
+    reasons = "; ".join(messages) or "the vault has no record of it"
+    message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}"
+    if problems:
+        error_class = type(problems[-1])
+        return error_class(message)
+    if missing_approvals:
+        message += ". If replies are in the inbox, store them with the playbook agents"
+    return QuorumNotReached(message)

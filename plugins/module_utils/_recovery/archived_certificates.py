@@ -26,21 +26,21 @@ _GENERALIZED_TIME = 0x18
 
 def list_of_key(records: Iterable[Record], key_id: str) -> tuple[bytes, ...]:
     """DER of all certificates of the key that any of these revisions has, newest first, each once."""
-    certificates = {
-        certificate for record in records for certificate in record.certificates if _is_of(certificate, key_id)
-    }
+    certificates = set()
+    for record in records:
+        for certificate in record.certificates:
+            if _is_of(certificate, key_id):
+                certificates.add(certificate)
     return sort_newest_first(certificates)
 
 
 def sort_newest_first(certificates: Iterable[bytes]) -> tuple[bytes, ...]:
     """DER certificates by when they became valid; equal ones by their digest."""
-    return tuple(
-        sorted(
-            certificates,
-            key=lambda certificate: (_read_not_before(certificate), canonical.hash_bytes(certificate)),
-            reverse=True,
-        )
-    )
+
+    def sort_key(certificate: bytes) -> tuple[bytes, str]:
+        return _read_not_before(certificate), canonical.hash_bytes(certificate)
+
+    return tuple(sorted(certificates, key=sort_key, reverse=True))
 
 
 def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
@@ -52,12 +52,12 @@ def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
     # Not at the top: only a file that existed before needs it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
-    facts = certificate_reading.parse(content, path)
-    if b"PRIVATE KEY-----" in content or any(
-        (certificate.key_id, certificate.kind) != (key_id, certificate_parts.CERTIFICATE) for certificate in facts
-    ):
+    parsed = certificate_reading.parse(content, path)
+    has_private_key = b"PRIVATE KEY-----" in content
+    has_other_object = any(item.key_id != key_id or item.kind != certificate_parts.CERTIFICATE for item in parsed)
+    if has_private_key or has_other_object:
         raise FormatError(f"{path}: it contains something other than certificates of the key {key_id[:16]}...")
-    return tuple(certificate.der for certificate in facts)
+    return tuple(certificate.der for certificate in parsed)
 
 
 def as_pem(certificates: Iterable[bytes]) -> bytes:
@@ -67,18 +67,24 @@ def as_pem(certificates: Iterable[bytes]) -> bytes:
 
 def _is_of(certificate: bytes, key_id: str) -> bool:
     try:
-        known = certificate_parts.read(certificate, tolerant=True)
-        return (known.kind, identity.key_id(known.public_key)) == (certificate_parts.CERTIFICATE, key_id)
+        parts = certificate_parts.read(certificate, tolerant=True)
+        certified_id = identity.key_id(parts.public_key)
     except FormatError:
         return False
+    return parts.kind == certificate_parts.CERTIFICATE and certified_id == key_id
 
 
 def _read_not_before(certificate: bytes) -> bytes:
     """``YYYYMMDDhhmmssZ`` (RFC 5280 section 4.1.2.5), for sorting; empty where it cannot be read."""
     try:
-        begin = certificate_parts.read(certificate, tolerant=True).fields[3].children()[0]
+        validity = certificate_parts.read(certificate, tolerant=True).fields[3]
+        not_before = validity.children()[0]
     except (FormatError, IndexError):
         return b""
-    if begin.tag == _UTC_TIME:
-        return (b"19" if begin.body[:2] >= b"50" else b"20") + begin.body
-    return begin.body if begin.tag == _GENERALIZED_TIME else b""
+
+    if not_before.tag == _UTC_TIME:
+        century = b"19" if not_before.body[:2] >= b"50" else b"20"
+        return century + not_before.body
+    if not_before.tag == _GENERALIZED_TIME:
+        return not_before.body
+    return b""

@@ -65,20 +65,20 @@ class OpenRequest:
     post_quantum_key: bytes = field(default=b"", repr=False)
 
 
-def save(state_dir: str, opened: OpenRequest) -> None:
+def save(state_dir: str, pending: OpenRequest) -> None:
     """Write the request's file, atomically and durably."""
     value: _RequestFile = {
         "format": _VERSION,
-        "envelope": canonical.encode(opened.envelope),
-        "one_time_key": canonical.encode(opened.one_time_key),
-        "recovered": sorted(opened.recovered),
+        "envelope": canonical.encode(pending.envelope),
+        "one_time_key": canonical.encode(pending.one_time_key),
+        "recovered": sorted(pending.recovered),
     }
-    if opened.post_quantum_key:
+    if pending.post_quantum_key:
         value["format"] = _SECOND_VERSION
-        value["post_quantum_key"] = canonical.encode(opened.post_quantum_key)
-    folder = _find_folder(state_dir)
-    safe_directories.make_folder(folder, 0o700)
-    safe_files.replace(safe_files.NewFile(os.path.join(folder, opened.request_id + ".json"), canonical.dumps(value)))
+        value["post_quantum_key"] = canonical.encode(pending.post_quantum_key)
+
+    safe_directories.make_folder(_find_folder(state_dir), 0o700)
+    safe_files.replace(safe_files.NewFile(_get_request_path(state_dir, pending.request_id), canonical.dumps(value)))
 
 
 def load(state_dir: str, request_id: str) -> OpenRequest:
@@ -87,13 +87,13 @@ def load(state_dir: str, request_id: str) -> OpenRequest:
     Raises:
         StateError: when this host has none, so when it was made elsewhere, is finished, or its time is over.
     """
-    opened = find(state_dir, request_id)
-    if opened is None:
+    pending = find(state_dir, request_id)
+    if pending is None:
         raise StateError(
             f"this host has no pending recovery request {request_id}: recover on the host where it was created, with "
             "the same state_dir, or create a new request"
         )
-    return opened
+    return pending
 
 
 def find(state_dir: str, request_id: str) -> OpenRequest | None:
@@ -102,10 +102,11 @@ def find(state_dir: str, request_id: str) -> OpenRequest | None:
     Raises:
         StateError: its file is damaged.
     """
-    path = os.path.join(_find_folder(state_dir), request_id + ".json")
+    path = _get_request_path(state_dir, request_id)
     existing = safe_files.read_existing(path, _LIMIT)
     if existing is None:
         return None
+
     try:
         value = _read(existing.content)
         envelope = canonical.decode(value["envelope"])
@@ -132,33 +133,36 @@ def _read(content: bytes) -> _RequestFile:
 
 def is_open(state_dir: str, request_id: str) -> bool:
     """Whether this host has an open request of this ID."""
-    return os.path.exists(os.path.join(_find_folder(state_dir), request_id + ".json"))
+    return os.path.exists(_get_request_path(state_dir, request_id))
 
 
 def load_all(state_dir: str) -> tuple[list[OpenRequest], list[str]]:
     """All open requests of this host that can be read, and one sentence for each file that cannot."""
-    folder = _find_folder(state_dir)
-    names = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
-    opened = []
+    directory = _find_folder(state_dir)
+    if not os.path.isdir(directory):
+        return [], []
+
+    loaded = []
     problems = []
-    for name in names:
-        if name.endswith(".json"):
-            try:
-                opened.append(load(state_dir, name[: -len(".json")]))
-            except KeyopsError as error:
-                problems.append(str(error))
-    return opened, problems
+    for name in sorted(os.listdir(directory)):
+        if not name.endswith(".json"):
+            continue
+        try:
+            loaded.append(load(state_dir, name.removesuffix(".json")))
+        except KeyopsError as error:
+            problems.append(str(error))
+    return loaded, problems
 
 
 def remove(state_dir: str, request_id: str) -> None:
     """Remove the request's file, and with it the one-time key."""
-    safe_files.remove(os.path.join(_find_folder(state_dir), request_id + ".json"))
+    safe_files.remove(_get_request_path(state_dir, request_id))
 
 
 def remove_expired(state_dir: str, now: datetime.datetime) -> list[str]:
     """Remove the one-time keys of requests whose time is over; return their IDs."""
-    opened, dummy = load_all(state_dir)
-    expired = [item.request_id for item in opened if now >= times.parse(item.request.expires)]
+    loaded, _problems = load_all(state_dir)
+    expired = [pending.request_id for pending in loaded if now >= times.parse(pending.request.expires)]
     for request_id in expired:
         remove(state_dir, request_id)
     return expired
@@ -166,3 +170,7 @@ def remove_expired(state_dir: str, now: datetime.datetime) -> list[str]:
 
 def _find_folder(state_dir: str) -> str:
     return os.path.join(state_dir, "requests")
+
+
+def _get_request_path(state_dir: str, request_id: str) -> str:
+    return os.path.join(_find_folder(state_dir), request_id + ".json")

@@ -71,8 +71,9 @@ def read_agent_keys(
     name: str, encryption_key: object, signing_key: object, wrapping_key: object = None, **options: Any
 ) -> AgentKeys:
     """The agent's keys with their key IDs; ``options`` are the other attributes."""
-    ids = (key_id_of_private_key(encryption_key), key_id_of_private_key(signing_key))
-    return AgentKeys(name, *ids, encryption_key, signing_key, wrapping_key, **options)
+    agent_id = key_id_of_private_key(encryption_key)
+    signer_id = key_id_of_private_key(signing_key)
+    return AgentKeys(name, agent_id, signer_id, encryption_key, signing_key, wrapping_key, **options)
 
 
 def require_other_requester(request: RecoveryRequest, keys: AgentKeys) -> None:
@@ -101,13 +102,21 @@ def places_of(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, Reco
 
 def places_of_keys(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
     """Where the record has this encryption key and this signing key, under any name and in any group."""
-    return [
-        (group, agent)
-        for group in record.groups
-        for agent in group.agents
-        if agent.agent_id == keys.agent_id == key_id_of_certificate(agent.encryption_certificate)
+    memberships = []
+    for group in record.groups:
+        for agent in group.agents:
+            if _has_same_keys(agent, keys):
+                memberships.append((group, agent))
+    return memberships
+
+
+def _has_same_keys(agent: RecordedAgent, keys: AgentKeys) -> bool:
+    """Return whether a recorded agent's ID and certificates belong to these encryption and signing keys."""
+    return (
+        agent.agent_id == keys.agent_id
+        and key_id_of_certificate(agent.encryption_certificate) == keys.agent_id
         and key_id_of_certificate(agent.signing_certificate) == keys.signer_id
-    ]
+    )
 
 
 def release(
@@ -126,12 +135,12 @@ def release(
         ShareMismatch: when the share was made for something else.
     """
     require_same_facts(request, record)
-    places = places_of(record, keys)
-    if not places:
+    memberships = places_of(record, keys)
+    if not memberships:
         raise AgentUnknown(
             f"record {record.key_id[:16]}.../{record.number} does not name an agent {keys.name!r} with these keys"
         )
-    return [_release_share(record, group, agent, messages, keys, request) for group, agent in places]
+    return [_release_share(record, group, agent, messages, keys, request) for group, agent in memberships]
 
 
 def _release_share(
@@ -167,7 +176,9 @@ def open_share(
         )
     if canonical.hash_bytes(message) != agent.share:
         message = remove_layer(message, agent.share, keys)
-    share = share_text.parse(cms_open.open_with_key(message, keys.encryption_key, agent.encryption_certificate))
+
+    plaintext = cms_open.open_with_key(message, keys.encryption_key, agent.encryption_certificate)
+    share = share_text.parse(plaintext)
     check_share(share, record, group, agent)
     return share
 
@@ -178,7 +189,7 @@ def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 
     if not post_quantum_layer_open.is_layer(message):
-        return message  # somebody put it there; it opens no share, and says why
+        return message  # a foreign object; the caller's attempt to decrypt it reports what is wrong
     if keys.load_post_quantum_key is None:
         raise OptionError(
             f"post_quantum_key: is missing; the shares of agent {keys.name!r} have a post-quantum layer that only "
@@ -221,17 +232,24 @@ def add_layers(shares: Iterable[ReleasedShare], request: RecoveryRequest) -> lis
     # Not at the top: many requests have no such key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
-    to = post_quantum_layer.read_recipient(request.post_quantum_key)
-    return [
-        replace(
+    recipient = post_quantum_layer.read_recipient(request.post_quantum_key)
+    layered_shares = []
+    for share in shares:
+        message = post_quantum_layer.add_layer(share.message, recipient)
+        wrapped_key = b""
+        wrapped_key_digest = ""
+        if share.wrapped_key:
+            wrapped_key = post_quantum_layer.add_layer(share.wrapped_key, recipient)
+            wrapped_key_digest = canonical.hash_bytes(share.wrapped_key)
+        layered = replace(
             share,
-            message=post_quantum_layer.add_layer(share.message, to),
+            message=message,
             message_digest=canonical.hash_bytes(share.message),
-            wrapped_key=post_quantum_layer.add_layer(share.wrapped_key, to) if share.wrapped_key else b"",
-            wrapped_key_digest=canonical.hash_bytes(share.wrapped_key) if share.wrapped_key else "",
+            wrapped_key=wrapped_key,
+            wrapped_key_digest=wrapped_key_digest,
         )
-        for share in shares
-    ]
+        layered_shares.append(layered)
+    return layered_shares
 
 
 def release_all(
@@ -243,21 +261,23 @@ def release_all(
     are shares of this key ID and this owner only.
     """
     released: list[ReleasedShare] = []
-    sound: list[Record] = []
+    valid: list[Record] = []
     problems: list[KeyopsError] = []
     for record in records:
         try:
-            # Revisions may name the same shares; those are released once.
-            same = [
-                earlier
-                for earlier in sound
-                if (earlier.sealed_key, earlier.groups) == (record.sealed_key, record.groups)
-            ]
-            if same and same[0].usage == record.usage:
+            if _is_already_released(record, valid):
                 require_same_facts(request, record)
             else:
                 released.extend(release(record, messages, keys, request))
-            sound.append(record)
+            valid.append(record)
         except (RecoveryError, FormatError) as error:
             problems.append(error)
-    return released, sound, problems
+    return released, valid, problems
+
+
+def _is_already_released(record: Record, released_records: list[Record]) -> bool:
+    """Return whether an earlier revision has the same shares and usage, so that they need not be released again."""
+    for earlier in released_records:
+        if earlier.sealed_key == record.sealed_key and earlier.groups == record.groups:
+            return earlier.usage == record.usage
+    return False

@@ -56,8 +56,8 @@ def read(content: bytes, key_id: str, number: int | None = None) -> Record:
 def check(revision: Record) -> None:
     """Raise FormatError unless all certificates can be read, belong to the key, and name agents."""
     for der in revision.certificates:
-        public_key, whole = certificate_parts.read_public_key(der)
-        if identity.key_id(public_key) != revision.key_id or whole != der:
+        public_key, parsed_der = certificate_parts.read_public_key(der)
+        if identity.key_id(public_key) != revision.key_id or parsed_der != der:
             raise FormatError("record: a certificate cannot be read, or belongs to another key")
     for agent in _read_agents(revision):
         _read_key_id(agent.signing_certificate, _SIGNING)
@@ -65,14 +65,15 @@ def check(revision: Record) -> None:
             raise FormatError("record: an agent's ID is not the key ID of its encryption certificate")
 
 
-@lru_cache(maxsize=1024)  # the same agents stand in every record
+@lru_cache(maxsize=1024)  # every record lists the same few agents
 def _read_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
     """The key ID of an agent's certificate, whose key must be RSA or of one of these types."""
     public_key = identity.public_key_of_certificate(certificate)
     algorithm = identity.algorithm_of(public_key)
     if algorithm not in types and not algorithm.startswith("rsa"):
         raise FormatError(f"record: no agent has a key of the type {algorithm}")
-    canonical = identity.make_canonical(public_key)  # also of an RSASSA-PSS key, which then says its size
+
+    canonical = identity.make_canonical(public_key)  # in this form, an RSASSA-PSS key also reports its size
     bits = re.fullmatch("rsa-([0-9]+)", identity.algorithm_of(canonical))
     if bits and int(bits[1]) < _MINIMUM_RSA_BITS:
         raise FormatError(f"record: an agent's RSA key has {bits[1]} bits; the minimum is {_MINIMUM_RSA_BITS}")
@@ -86,7 +87,11 @@ def list_voiceless(revision: Record) -> list[str]:
 
 def has_quorum(revision: Record) -> bool:
     """Whether the agents of any of its groups could agree."""
-    return any(could_agree(group, list(filter(_has_voice, group.agents))) for group in revision.groups)
+    for group in revision.groups:
+        usable_agents = [agent for agent in group.agents if _has_voice(agent)]
+        if could_agree(group, usable_agents):
+            return True
+    return False
 
 
 def _has_voice(agent: RecordedAgent) -> bool:
@@ -103,7 +108,8 @@ def _is_readable(certificate: bytes) -> bool:
 
 
 def _read_agents(revision: Record) -> Iterator[RecordedAgent]:
-    return (agent for group in revision.groups for agent in group.agents)
+    for group in revision.groups:
+        yield from group.agents
 
 
 def check_share(share: Share, record: Record, group: RecordedGroup, agent: RecordedAgent) -> None:

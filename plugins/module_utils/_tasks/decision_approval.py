@@ -53,21 +53,22 @@ def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveRep
     relay = task.read_relay(protocol.APPROVE)
     decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
     decision_statement.require_open(decision)
+
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
-        signer = key_id_of_private_key(signing_key)
-        if key_id_of_certificate(decision.requester_certificate) == signer:  # 2
+        own_signer_id = key_id_of_private_key(signing_key)
+        if key_id_of_certificate(decision.requester_certificate) == own_signer_id:  # 2
             raise RequesterApproves(f"agent {params['agent']!r} requested this decision and cannot approve it")
-        own = [agent_id for agent_id, signer_id in relay["agents"].items() if signer_id == signer]
-        if not own:
+        own_ids = [agent_id for agent_id, signer_id in relay["agents"].items() if signer_id == own_signer_id]
+        if not own_ids:
             raise AgentUnknown(f"no record of these keys names an agent {params['agent']!r} with this signing key")
+
         now = times.write_time(times.now())
-        signed = {
-            agent_id: DecisionApproval(params["decision_id"], decision.purpose, agent_id, now).sign(signing_key)
-            for agent_id in own
-            if not relay["approvals"].get(agent_id)
-        }  # 3
-    encoded = {agent_id: canonical.encode(envelope) for agent_id, envelope in signed.items()}
-    return FlowResult(bool(signed), [], relay=protocol.ApproveReply(approvals=encoded))
+        signed = {}
+        for agent_id in own_ids:
+            if not relay["approvals"].get(agent_id):
+                approval = DecisionApproval(params["decision_id"], decision.purpose, agent_id, now)
+                signed[agent_id] = canonical.encode(approval.sign(signing_key))  # 3
+    return FlowResult(bool(signed), [], relay=protocol.ApproveReply(approvals=signed))
 
 
 def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
@@ -77,15 +78,16 @@ def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
         OptionError: the agent has no ML-KEM key here.
         OpenError: a layer does not come off, or has something else inside.
     """
-    load = keys_of_agent.choose_post_quantum_key(task.params, "signing_key")
-    if load is None:
+    load_key = keys_of_agent.choose_post_quantum_key(task.params, "signing_key")
+    if load_key is None:
         raise OptionError(
             "post_quantum_key: is missing; this decision concerns shares with a post-quantum layer that only this "
             "key can decrypt. Give its path; if it is lost, have the agent replaced (docs/reference/agents.md)"
         )
-    key = load()
-    for digest, text in task.read_relay(protocol.CHECK)["shares"].items():
-        post_quantum_layer_open.remove_layer(canonical.decode(text), key, digest)
+    key = load_key()
+
+    for digest, encoded_share in task.read_relay(protocol.CHECK)["shares"].items():
+        post_quantum_layer_open.remove_layer(canonical.decode(encoded_share), key, digest)
     return FlowResult(False, [])
 
 
@@ -99,8 +101,12 @@ def _decrypt_new_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol
     if task.params["encryption_key"] is None:
         raise OptionError("encryption_key: is missing; this decision requires you to decrypt your new shares first")
     relay = task.read_relay(protocol.DECRYPT)
+
+    rows: list[protocol.ShareRow] = []
     with keys_of_agent.opened(cast(AgentKeyOptions, task.params)) as keys:
-        rows = [row for key_id, relayed in relay["keys"].items() for row in open_own_shares(key_id, relayed, keys)]
+        for key_id, relayed in relay["keys"].items():
+            rows.extend(open_own_shares(key_id, relayed, keys))
+
     failed = [row for row in rows if row["problem"]]
     if failed:
         raise ShareMismatch(

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LogHead
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head, check_reason
@@ -40,27 +40,35 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.LiftReply, prot
     key_id = params["key_id"]
     freeze_id = params["freeze_id"]
     check_reason(params["reason"])
-    contents = [canonical.decode(text) for text in relay["freezes"]]
-    _require_expected_freezes(key_id, freeze_id, contents)  # 1
+
+    stored_freezes = [canonical.decode(text) for text in relay["freezes"]]
+    _require_expected_freezes(key_id, freeze_id, stored_freezes)  # 1
     records = _read_records(relay["records"], key_id)
-    lifts_by_agent = {
-        agent_id: [canonical.decode(text) for text in texts] for agent_id, texts in relay["lifts"].items()
-    }
-    poll = lifts.make_poll(key_id, freeze_id, lifts_by_agent)
+    approvals_by_agent = {}
+    for agent_id, encoded_approvals in relay["lifts"].items():
+        approvals_by_agent[agent_id] = [canonical.decode(text) for text in encoded_approvals]
+    poll = lifts.make_poll(key_id, freeze_id, approvals_by_agent)
+
+    signed = {}
     with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
-        mine = _find_agent(records, params["agent"], key_id_of_private_key(signing_key))  # 2
-        missing = [agent for agent in mine.values() if not has_voted(agent, poll)]
-        signed = {agent.agent_id: _sign(params, agent.agent_id, relay["head"], signing_key) for agent in missing}  # 3
+        own_entries = _find_agent(records, params["agent"], key_id_of_private_key(signing_key))  # 2
+        unsigned_ids = [agent_id for agent_id, agent in own_entries.items() if not has_voted(agent, poll)]
+        for agent_id in unsigned_ids:
+            envelope = _sign(params, agent_id, relay["head"], signing_key)  # 3
+            signed[agent_id] = canonical.encode(envelope)
+
+    freeze_rows = []
+    for number, content in enumerate(stored_freezes, start=1):
+        freeze_rows.append(_freeze_row(freeze.parse(key_id, number, content)))
     row: protocol.LiftRow = {
         "key_id": key_id,
         "freeze_id": freeze_id,
         "agent": params["agent"],
         "changed": bool(signed),
-        "freezes": [_freeze_row(freeze.parse(key_id, number, content)) for number, content in enumerate(contents, 1)],
+        "freezes": freeze_rows,
         **_describe_key(records),
     }
-    encoded = {agent_id: canonical.encode(envelope) for agent_id, envelope in signed.items()}
-    return FlowResult(bool(signed), [row], relay=protocol.LiftReply(lifts=encoded))
+    return FlowResult(bool(signed), [row], relay=protocol.LiftReply(lifts=signed))
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
@@ -81,22 +89,21 @@ def _read_records(texts: list[str], key_id: str) -> list[record.Record]:
     return records
 
 
-def _find_agent(records: list[record.Record], name: str, signer: str) -> dict[str, record.RecordedAgent]:
+def _find_agent(records: list[record.Record], name: str, signer_id: str) -> dict[str, record.RecordedAgent]:
     """By agent ID; an agent whose encryption key was renewed has more than one."""
-    mine = {
-        agent.agent_id: agent
-        for revision in reversed(records)
-        for group in revision.groups
-        for agent in group.agents
-        if agent.name == name and key_id_of_certificate(agent.signing_certificate) == signer
-    }
-    if not mine:
+    entries = {}
+    for revision in reversed(records):
+        for group in revision.groups:
+            for agent in group.agents:
+                if agent.name == name and key_id_of_certificate(agent.signing_certificate) == signer_id:
+                    entries[agent.agent_id] = agent
+    if not entries:
         raise AgentUnknown(f"no record of the key names the agent {name!r} with this signing key")
-    return mine
+    return entries
 
 
 def _sign(params: protocol.Options, agent_id: str, head: LogHead, signing_key: object) -> bytes:
-    lift = lifts.Lift(
+    approval = lifts.Lift(
         key_id=params["key_id"],
         freeze_id=params["freeze_id"],
         agent_id=agent_id,
@@ -104,7 +111,7 @@ def _sign(params: protocol.Options, agent_id: str, head: LogHead, signing_key: o
         created=times.write_time(times.now()),
         log_head=Head(**head),
     )
-    return lift.sign(signing_key)
+    return approval.sign(signing_key)
 
 
 def _freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
@@ -119,9 +126,13 @@ def _freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
 
 def _describe_key(records: list[record.Record]) -> protocol.KeyDescription:
     """What the records say of the key; nothing vouches for it."""
-    places = {(names.show(revision.host), names.show(revision.place)): None for revision in records}
+    locations = []
+    for revision in records:
+        location = KeyLocation(host=names.show(revision.host), place=names.show(revision.place))
+        if location not in locations:
+            locations.append(location)
     return {
         "key_owners": sorted({names.show(revision.key_owner) for revision in records}),
         "usages": sorted({revision.usage for revision in records}),
-        "places": [{"host": host, "place": place} for host, place in places],
+        "places": locations,
     }

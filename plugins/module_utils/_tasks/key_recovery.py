@@ -25,7 +25,7 @@ import contextlib
 import functools
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -64,6 +64,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, open_requests
 
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import TokenPlaces
+
 
 @dataclass(frozen=True)
 class _Wanted:
@@ -78,13 +81,15 @@ class _Wanted:
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    request_id = task.params["request_id"]
     if task.step == LAYER_KEY.name:
-        return opened_keys.hand_out_layer_key(state_dir, task.params["request_id"], task.read_relay(LAYER_KEY))
+        return opened_keys.hand_out_layer_key(state_dir, request_id, task.read_relay(LAYER_KEY))
+
     for item in _list_items(task):
         _check_options(item)
-    opened_keys.require_agreed(open_requests.find(state_dir, task.params["request_id"]), task.params)
-    with _open_tokens(task, state_dir) as on_tokens:
-        return _run(task, state_dir, on_tokens)
+    opened_keys.require_agreed(open_requests.find(state_dir, request_id), task.params)
+    with _open_tokens(task, state_dir) as tokens:
+        return _run(task, state_dir, tokens)
 
 
 def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
@@ -94,18 +99,18 @@ def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
 
 def _check_options(item: protocol.KeyItem) -> None:
     """Raise OptionError for an option of files beside a token, or of tokens beside a file."""
-    of_the_other: dict[str, object]
+    inapplicable: dict[str, object]
     if reference.is_token(item["key"]):
-        of_the_other = {"passphrase": item["passphrase"], "owner": item["owner"], "group": item["group"]}
+        inapplicable = {"passphrase": item["passphrase"], "owner": item["owner"], "group": item["group"]}
     else:
-        of_the_other = {"pin": item["pin"], "extractable": item["extractable"]}
-    for option, value in of_the_other.items():
+        inapplicable = {"pin": item["pin"], "extractable": item["extractable"]}
+    for option, value in inapplicable.items():
         if value:
             raise OptionError(f"{option}: it does not apply to {item['key']}; leave it out")
 
 
 @contextlib.contextmanager
-def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Any]:
+def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TokenPlaces | None]:
     """The items that are on tokens (``keys_into_tokens.TokenPlaces``), or None when all are files."""
     items = [item for item in _list_items(task) if reference.is_token(item["key"])]
     if not items:
@@ -114,91 +119,124 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[A
     # Not at the top: a host whose keys go into files loads nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
 
-    with keys_into_tokens.opened(items, lock_folder(state_dir, task.check_mode)) as on_tokens:
-        yield on_tokens
+    with keys_into_tokens.opened(items, lock_folder(state_dir, task.check_mode)) as tokens:
+        yield tokens
 
 
-def _run(task: HostTask[protocol.Options], state_dir: str, on_tokens: Any) -> AnyFlowResult:
-    new_folder = recovered_certificates.find_missing_folder(task.params["into"])
-    wanted = [_read_item(item, on_tokens, new_folder) for item in _require_unique(_list_items(task))]
+def _require_tokens(tokens: TokenPlaces | None) -> TokenPlaces:
+    """Return the open tokens, which always exist if an item is recovered into a token."""
+    if tokens is None:
+        raise AssertionError("the tokens are open whenever a key goes into one")
+    return tokens
+
+
+def _run(task: HostTask[protocol.Options], state_dir: str, tokens: TokenPlaces | None) -> AnyFlowResult:
+    new_directory = recovered_certificates.find_missing_folder(task.params["into"])
+    items = _require_unique(_list_items(task))
+    targets = [_read_item(item, tokens, new_directory) for item in items]  # 1
+
     if task.step == CLOSE.name:
-        _close(state_dir, task.params["request_id"], {item.key_id for item in wanted if item.present}, on_tokens)
+        recovered_ids = {target.key_id for target in targets if target.present}
+        _close(state_dir, task.params["request_id"], recovered_ids, tokens)
         return FlowResult(False, [])
-    return _recover(task, state_dir, wanted, new_folder, on_tokens)
+    return _recover(task, state_dir, targets, new_directory, tokens)
 
 
 def _recover(
-    task: HostTask[protocol.Options], state_dir: str, wanted: list[_Wanted], new_folder: str, on_tokens: Any
+    task: HostTask[protocol.Options],
+    state_dir: str,
+    targets: list[_Wanted],
+    new_directory: str,
+    tokens: TokenPlaces | None,
 ) -> FlowResult[protocol.RecoverReply, protocol.Row]:
-    request = task.read_relay(protocol.RECOVER)
-    missing = [item for item in wanted if not item.present]
-    encoded_records = {item.key_id: request["keys"][item.key_id]["records"] for item in wanted}
-    records = {key_id: opened_keys.parse_records(texts, key_id) for key_id, texts in encoded_records.items()}
-    certificates = recovered_certificates.gather(_list_items(task), records, new_folder)
-    opened, refused = _open_all(state_dir, task, missing, on_tokens) if missing else ({}, {})
-    if refused and len(refused) == len(wanted):
+    relay = task.read_relay(protocol.RECOVER)
+    records = {}
+    for target in targets:
+        records[target.key_id] = opened_keys.parse_records(relay["keys"][target.key_id]["records"], target.key_id)
+    certificates = recovered_certificates.gather(_list_items(task), records, new_directory)
+
+    recovered: dict[str, approved_keys.Opened] = {}
+    refused: dict[str, KeyopsError] = {}
+    missing = [target for target in targets if not target.present]
+    if missing:
+        recovered, refused = _open_all(state_dir, task, missing, tokens)
+    if refused and len(refused) == len(targets):
         raise next(iter(refused.values()))
-    missing = [item for item in missing if item.key_id in opened]
-    certificates.update(dict.fromkeys(refused, recovered_certificates.Certificates()))
+    for key_id in refused:
+        certificates[key_id] = recovered_certificates.Certificates()
+
+    to_write = [target for target in missing if target.key_id in recovered]
     if not task.check_mode:
-        receipts = [_make_receipt(opened[item.key_id], request["head"]) for item in missing]
-        _write_receipts(state_dir, receipts, [item.options["key"] for item in missing])  # 5
-        if new_folder:
-            safe_files.make_private_folder(new_folder)
-        _write([item for item in missing if item.path], opened, certificates)
-        for item in missing:
-            if not item.path:
-                on_tokens.write(item.key_id)
+        receipts = [_make_receipt(recovered[target.key_id], relay["head"]) for target in to_write]
+        _write_receipts(state_dir, receipts, [target.options["key"] for target in to_write])  # 5
+        if new_directory:
+            safe_files.make_private_folder(new_directory)
+        _write([target for target in to_write if target.path], recovered, certificates)
+        for target in to_write:
+            if not target.path:
+                _require_tokens(tokens).write(target.key_id)
         recovered_certificates.write(certificates)
-    back = {item.key_id for item in wanted} - set(refused)
-    relay = protocol.RecoverReply(unclosed=opened_keys.list_unclosed(state_dir, task.params["request_id"], back))
-    results = [
-        _make_row(item, opened.get(item.key_id), certificates[item.key_id], refused.get(item.key_id)) for item in wanted
-    ]
-    warnings = on_tokens.warnings if on_tokens else []
-    changed = any(row["changed"] for row in results)
-    diff = [*_diff(missing), *recovered_certificates.diff(certificates)]
-    return FlowResult(changed, results, diff=diff, relay=relay, warnings=warnings)
+
+    recovered_ids = {target.key_id for target in targets} - set(refused)
+    unclosed = opened_keys.list_unclosed(state_dir, task.params["request_id"], recovered_ids)
+    rows = []
+    for target in targets:
+        key_id = target.key_id
+        rows.append(_make_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id)))
+    warnings = tokens.warnings if tokens else []
+    changed = any(row["changed"] for row in rows)
+    diff = _diff(to_write) + recovered_certificates.diff(certificates)
+    return FlowResult(changed, rows, diff=diff, relay=protocol.RecoverReply(unclosed=unclosed), warnings=warnings)
 
 
-def _write_receipts(state_dir: str, receipts: list[Receipt], keys: list[str]) -> None:
+def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:
     """A key that is recovered to a second location still belongs at its first."""
-    before = {receipt.key_id: receipt.place for receipt in _receipts.read_all(state_dir)[0]} if receipts else {}
-    places = [before.get(receipt.key_id) or _receipts.normalize_place(key) for receipt, key in zip(receipts, keys)]
-    _receipts.write_receipts(state_dir, [replace(receipt, place=place) for receipt, place in zip(receipts, places)])
+    earlier_locations = {}
+    if receipts:
+        existing_receipts, _problems = _receipts.read_all(state_dir)
+        earlier_locations = {receipt.key_id: receipt.place for receipt in existing_receipts}
+
+    located_receipts = []
+    for receipt, key_location in zip(receipts, key_locations):
+        location = earlier_locations.get(receipt.key_id) or _receipts.normalize_place(key_location)
+        located_receipts.append(replace(receipt, place=location))
+    _receipts.write_receipts(state_dir, located_receipts)
 
 
 def _open_all(
-    state_dir: str, task: HostTask[protocol.Options], missing: list[_Wanted], on_tokens: Any
+    state_dir: str, task: HostTask[protocol.Options], missing: list[_Wanted], tokens: TokenPlaces | None
 ) -> tuple[dict[str, approved_keys.Opened], dict[str, KeyopsError]]:
     """By key ID, what was opened, and why the others were not."""
-    key_ids = [item.key_id for item in missing]
-    opened_request = opened_keys.load_open(state_dir, task.params["request_id"], key_ids)  # 2
-    opened_keys.require_places(opened_request, [item.options for item in missing])
+    key_ids = [target.key_id for target in missing]
+    pending = opened_keys.load_open(state_dir, task.params["request_id"], key_ids)  # 2
+    opened_keys.require_places(pending, [target.options for target in missing])
+
     relay = task.read_relay(protocol.RECOVER)
-    opened: dict[str, approved_keys.Opened] = {}
+    recovered: dict[str, approved_keys.Opened] = {}
     refused: dict[str, KeyopsError] = {}
-    for item in missing:
+    for target in missing:
         try:
-            opened[item.key_id] = _open(item, opened_request, relay, on_tokens)  # 3, 4
+            recovered[target.key_id] = _open(target, pending, relay, tokens)  # 3, 4
         except (RecoveryError, FrozenRefused, FormatError, KeyUnreadable) as error:
-            refused[item.key_id] = error
-    return opened, refused
+            refused[target.key_id] = error
+    return recovered, refused
 
 
 def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
     # Several keys may name the same token: without a label, each gets the one that it had.
     paths = [item["key"] for item in items if not reference.is_token(item["key"])]
-    if len(set(paths)) != len(paths) or len({item["key_id"] for item in items}) != len(items):
+    key_ids = {item["key_id"] for item in items}
+    if len(set(paths)) != len(paths) or len(key_ids) != len(items):
         raise OptionError("keys: a key ID or a key reference is named twice")
     return items
 
 
-def _read_item(item: protocol.KeyItem, on_tokens: Any, new_folder: str) -> _Wanted:
+def _read_item(item: protocol.KeyItem, tokens: TokenPlaces | None, new_directory: str) -> _Wanted:
     key_id = check_id(item["key_id"], "key_id")
     if reference.is_token(item["key"]):
-        return _Wanted(key_id, "", item, present=on_tokens.has_key(key_id))
-    path, dummy = reference.parse_stored(item["key"])
+        return _Wanted(key_id, "", item, present=_require_tokens(tokens).has_key(key_id))
+
+    path, _entry = reference.parse_stored(item["key"])
     if reference.is_stored(item["key"]):
         raise OptionError(
             f"keys: {item['key']}: a key is recovered as a PEM file; give a path such as {path[:-4]}.key, and convert "
@@ -206,10 +244,11 @@ def _read_item(item: protocol.KeyItem, on_tokens: Any, new_folder: str) -> _Want
         )
     check_new_passphrase(item["passphrase"])
     read_mode(item["mode"])
+
     existing = _read_whole_key(path, item["passphrase"])
     if existing is None:
         _mistaken_secrets.refuse_new("passphrase", item["passphrase"])
-        recovered_certificates.check_target(path, item, new_folder)
+        recovered_certificates.check_target(path, item, new_directory)
         return _Wanted(key_id, path, item)
     if existing.key_id != key_id:
         raise KeyExists(
@@ -236,72 +275,80 @@ def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
         raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
 
 
-def _open(item: _Wanted, opened: open_requests.OpenRequest, relay: KeysRequest, on_tokens: Any) -> approved_keys.Opened:
-    prove = None if item.path else functools.partial(on_tokens.prove, item.key_id, opened.request)
-    recovered = opened_keys.open_key(item.key_id, opened, relay, prove)
-    if not item.path and recovered.key is not None:
-        on_tokens.take_in(item.key_id, opened.request, recovered.key, recovered.record)
+def _open(
+    target: _Wanted, pending: open_requests.OpenRequest, relay: KeysRequest, tokens: TokenPlaces | None
+) -> approved_keys.Opened:
+    if target.path:
+        return opened_keys.open_key(target.key_id, pending, relay)
+
+    tokens = _require_tokens(tokens)
+    verify_in_token = functools.partial(tokens.prove, target.key_id, pending.request)
+    recovered = opened_keys.open_key(target.key_id, pending, relay, verify_in_token)
+    if recovered.key is not None:  # it was archived from a file
+        tokens.take_in(target.key_id, pending.request, recovered.key, recovered.record)
     return recovered
 
 
 def _write(
-    missing: list[_Wanted],
-    opened: dict[str, approved_keys.Opened],
+    targets: list[_Wanted],
+    recovered_keys: dict[str, approved_keys.Opened],
     certificates: dict[str, recovered_certificates.Certificates],
 ) -> None:
     files = []
-    for item in missing:
-        options = item.options
-        recovered = opened[item.key_id]
+    for target in targets:
+        options = target.options
+        recovered = recovered_keys[target.key_id]
         if recovered.key is None:
             raise AssertionError("a key that stays wrapped goes into a token")
         key = key_file.bind_usage(recovered.key, recovered.record.usage)
         content = key_file.serialize(key, options["passphrase"])
         if key_bundles.is_wanted(options):
-            content = key_bundles.compose(content, content, certificates[item.key_id].known[:1], options["passphrase"])
-        files.append(
-            safe_files.NewFile(item.path, content, read_mode(options["mode"]), options["owner"], options["group"])
-        )
-    for item, created in zip(missing, safe_files.write_new(files)):
-        if not created:  # somebody else wrote it since step 1; create-only, so it is whole and untouched
-            raise KeyExists(f"{item.path} was written by another process meanwhile: run again")
+            newest_certificate = certificates[target.key_id].known[:1]
+            content = key_bundles.compose(content, content, newest_certificate, options["passphrase"])
+        mode = read_mode(options["mode"])
+        files.append(safe_files.NewFile(target.path, content, mode, options["owner"], options["group"]))
+
+    were_created = safe_files.write_new(files)
+    for target, was_created in zip(targets, were_created):
+        if not was_created:  # another process has written the file since step 1; it is left untouched
+            raise KeyExists(f"{target.path} was written by another process meanwhile: run again")
 
 
-def _make_receipt(opened: approved_keys.Opened, head: LogHead) -> Receipt:
-    recorded = opened.record
-    return Receipt(recorded.key_id, recorded.usage, recorded.sealed_key, head["number"], head["digest"])
+def _make_receipt(recovered: approved_keys.Opened, head: LogHead) -> Receipt:
+    revision = recovered.record
+    return Receipt(revision.key_id, revision.usage, revision.sealed_key, head["number"], head["digest"])
 
 
-def _close(state_dir: str, request_id: str, back: set[str], on_tokens: Any) -> None:
+def _close(state_dir: str, request_id: str, recovered_ids: set[str], tokens: TokenPlaces | None) -> None:
     token_key = None
-    opened = open_requests.find(state_dir, request_id)
-    if opened is not None:
-        recovered = set(opened.recovered) | back
-        if recovered >= set(opened.request.key_ids):
-            token_key = opened.request.token_key
-            if on_tokens:
-                on_tokens.remove_one_time_keys(token_key)
+    pending = open_requests.find(state_dir, request_id)
+    if pending is not None:
+        all_recovered = set(pending.recovered) | recovered_ids
+        if all_recovered.issuperset(pending.request.key_ids):
+            token_key = pending.request.token_key
+            if tokens:
+                tokens.remove_one_time_keys(token_key)
             open_requests.remove(state_dir, request_id)
         else:
-            changed = {**opened.__dict__, "recovered": tuple(sorted(recovered))}
-            open_requests.save(state_dir, open_requests.OpenRequest(**changed))
-    if on_tokens and token_key is None:
-        on_tokens.remove_one_time_keys(None)
+            open_requests.save(state_dir, replace(pending, recovered=tuple(sorted(all_recovered))))
+
+    if tokens and token_key is None:
+        tokens.remove_one_time_keys(None)
     open_requests.remove_expired(state_dir, times.now())
 
 
 def _make_row(
-    item: _Wanted,
-    opened: approved_keys.Opened | None,
+    target: _Wanted,
+    recovered: approved_keys.Opened | None,
     certificates: recovered_certificates.Certificates,
-    refused: KeyopsError | None,
+    error: KeyopsError | None,
 ) -> protocol.Row:
     row: protocol.Row = {
-        "key": item.options["key"],
-        "key_id": item.key_id,
+        "key": target.options["key"],
+        "key_id": target.key_id,
         "certificates": certificates.digests,
-        "changed": opened is not None or bool(certificates.files),
-        "refusal": {"class": type(refused).__name__, "message": str(refused)} if refused else None,
+        "changed": recovered is not None or bool(certificates.files),
+        "refusal": None,
         "group": None,
         "agents": [],
         "agent_ids": [],
@@ -309,26 +356,28 @@ def _make_row(
         "usage": None,
         "problems": [],
     }
-    if opened is None:
-        return row
-    return {
-        **row,
-        "group": opened.group,
-        "agents": list(opened.agents),
-        "record": opened.record.number,
-        "agent_ids": list(opened.agent_ids),
-        "usage": opened.record.usage,
-        "problems": list(opened.problems),
-    }
+    if error is not None:
+        row["refusal"] = {"class": type(error).__name__, "message": str(error)}
+    if recovered is not None:
+        row["group"] = recovered.group
+        row["agents"] = list(recovered.agents)
+        row["agent_ids"] = list(recovered.agent_ids)
+        row["record"] = recovered.record.number
+        row["usage"] = recovered.record.usage
+        row["problems"] = list(recovered.problems)
+    return row
 
 
-def _diff(missing: list[_Wanted]) -> list[Diff]:
-    return [
-        {
-            "before_header": item.path or item.options["key"],
-            "after_header": item.path or item.options["key"],
-            "before": {"key_id": None},
-            "after": {"key_id": item.key_id},
-        }
-        for item in missing
-    ]
+def _diff(written: list[_Wanted]) -> list[Diff]:
+    diffs: list[Diff] = []
+    for target in written:
+        location = target.path or target.options["key"]
+        diffs.append(
+            {
+                "before_header": location,
+                "after_header": location,
+                "before": {"key_id": None},
+                "after": {"key_id": target.key_id},
+            }
+        )
+    return diffs

@@ -23,19 +23,23 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import pri
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, protocol.InspectRow]:
     """Return a row for each item of ``keys``, what the receipts expect, and the pending recovery requests."""
-    looked = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
-    rows = [_make_row(item, row) for item, row in zip(task.params["keys"], looked.results)]
+    inspected = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
+    rows = [_make_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
+
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    open_ones, warnings = open_requests.load_all(state_dir)
+    stored_requests, warnings = open_requests.load_all(state_dir)
     now = times.now()
-    still_open: list[protocol.PendingRequest] = [
-        {"request_id": request.request_id, "key_ids": list(request.request.key_ids), "expires": request.request.expires}
-        for request in open_ones
-        if now < times.parse(request.request.expires)
-    ]
-    references = task.read_relay(protocol.INSPECT)
-    receipted = _receipts.read_expected(state_dir, references)
-    relay = protocol.InspectReply(requests=still_open, receipted=receipted)
+    unexpired: list[protocol.PendingRequest] = []
+    for pending in stored_requests:
+        request = pending.request
+        if now < times.parse(request.expires):
+            unexpired.append(
+                {"request_id": pending.request_id, "key_ids": list(request.key_ids), "expires": request.expires}
+            )
+
+    key_locations = task.read_relay(protocol.INSPECT)
+    receipted = _receipts.read_expected(state_dir, key_locations)
+    relay = protocol.InspectReply(requests=unexpired, receipted=receipted)
     return FlowResult(False, rows, relay=relay, warnings=warnings)
 
 

@@ -20,7 +20,7 @@ The steps, in this order; each raises and nothing is signed:
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
@@ -36,71 +36,89 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LogHead, RelayedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
+    KeyLocation,
+    LogHead,
+    RelayedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
-#: The released shares of one key, the revisions that they belong to, and why other revisions were skipped.
-_Released = tuple[list[approvals.ReleasedShare], list[record.Record], list[KeyopsError]]
+
+@dataclass(frozen=True)
+class _Released:
+    """The shares that the agent releases for one key.
+
+    Attributes:
+        records: The revisions that the shares belong to.
+        problems: The reasons why other revisions were skipped.
+    """
+
+    shares: list[approvals.ReleasedShare] = field(repr=False)
+    records: list[record.Record]
+    problems: list[KeyopsError]
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, protocol.Row]:
     """See the module's docstring."""
-    params = task.params
-    with keys_of_agent.opened(params) as keys:
+    with keys_of_agent.opened(task.params) as keys:
         return _approve(task, keys)
 
 
 def _approve(
     task: HostTask[protocol.Options], keys: release.AgentKeys
 ) -> FlowResult[protocol.ApproveReply, protocol.Row]:
-    params = task.params
+    request_id = task.params["request_id"]
     relay = task.read_relay(protocol.APPROVE)
-    request = _verify_request(params, relay, keys)
-    released, refused = _release_each(relay["keys"], keys, request)
-    request, without_layer = _require_library(request)
+    request = _verify_request(task.params, relay, keys)
+    released_keys, refused = _release_each(relay["keys"], keys, request)
+    request, warnings = _require_library(request)
+
     signed: dict[str, protocol.SignedApproval] = {}
-    results: list[protocol.Row] = []
-    head = relay["head"]
-    for key_id, (shares, sound, problems) in released.items():
-        present = _has_approved(relay["keys"][key_id], params["request_id"], key_id, keys, shares)
-        if not present:
-            layered = release.add_layers(shares, request)
-            envelope = _sign(params["request_id"], key_id, keys, layered, head)
+    rows: list[protocol.Row] = []
+    for key_id, released in released_keys.items():
+        is_new = not _has_approved(relay["keys"][key_id], request_id, key_id, keys, released.shares)
+        if is_new:
+            layered_shares = release.add_layers(released.shares, request)
+            envelope = _sign(request_id, key_id, keys, layered_shares, relay["head"])
             signed[key_id] = {"agent_id": keys.agent_id, "envelope": canonical.encode(envelope)}
-        results.append(
-            {**_make_row(key_id, keys, shares, problems, not present), **_describe_key(sound, request, key_id)}
-        )
+        facts = _make_row(key_id, keys, released.shares, released.problems, changed=is_new)
+        rows.append({**facts, **_describe_key(released.records, request, key_id)})
+
+    unreleased = []
     for key_id, error in refused.items():
-        results.append({**_make_row(key_id, keys, [], [error], False), **_describe_key([], request, key_id)})
+        facts = _make_row(key_id, keys, [], [error], changed=False)
+        rows.append({**facts, **_describe_key([], request, key_id)})
+        warnings.append(f"not approved: {error}")
+        if _is_own(relay["keys"], key_id, keys):
+            unreleased.append(str(error))
+    rows.sort(key=lambda row: str(row["key_id"]))
+
     extra: protocol.ReturnValues = {
-        "request_id": params["request_id"],
+        "request_id": request_id,
         "key_owner": request.key_owner,
         "reason": request.reason,
         "host": request.host,
         "requester": requests.describe_requester(request.requester_certificate),
-        "unreleased": [str(error) for key_id, error in refused.items() if _is_own(relay["keys"], key_id, keys)],
+        "unreleased": unreleased,
     }
-    results.sort(key=lambda row: str(row["key_id"]))
-    warnings = [*without_layer, *(f"not approved: {error}" for error in refused.values())]
-    return FlowResult(
-        bool(signed), results, relay=protocol.ApproveReply(approvals=signed), warnings=warnings, extra=extra
-    )
+    return FlowResult(bool(signed), rows, relay=protocol.ApproveReply(approvals=signed), warnings=warnings, extra=extra)
 
 
 def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
     """The request; without its ML-KEM key, and with a warning, where this machine's library does not know that."""
-    if request.post_quantum_key:
-        # Not at the top: many requests have no such key.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    if not request.post_quantum_key:
+        return request, []
+    # Imported here, because many recovery requests have no such key.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
-        try:
-            post_quantum_keys.import_library()
-        except MissingLibrary as error:
-            return replace(request, post_quantum_key=b""), [f"approved without the post-quantum layer: {error}"]
+    try:
+        post_quantum_keys.import_library()
+    except MissingLibrary as error:
+        return replace(request, post_quantum_key=b""), [f"approved without the post-quantum layer: {error}"]
     return request, []
 
 
@@ -144,19 +162,20 @@ def _release(key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, r
         raise RecoveryError(f"the vault has no record of key {key_id}: it was never archived there")
     if relayed["frozen"]:  # 5
         raise FrozenRefused(f"key {key_id[:16]}... is frozen: {relayed['frozen']}")
-    records, problems = _read_records(relayed["records"], key_id)
+
+    records, parse_problems = _read_records(relayed["records"], key_id)
     messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
-    released, sound, more = release.release_all(records, messages, keys, request)  # 6
-    problems += more
-    if not released:
+    shares, valid_records, release_problems = release.release_all(records, messages, keys, request)  # 6
+    problems = parse_problems + release_problems
+    if not shares:
         raise _combine(problems, key_id)
-    return released, sound, problems
+    return _Released(shares, valid_records, problems)
 
 
-def _read_records(texts: list[str], key_id: str) -> tuple[list[record.Record], list[KeyopsError]]:
+def _read_records(encoded_records: list[str], key_id: str) -> tuple[list[record.Record], list[KeyopsError]]:
     records: list[record.Record] = []
     problems: list[KeyopsError] = []
-    for text in texts:
+    for text in encoded_records:
         try:
             records.append(revisions.read(canonical.decode(text), key_id))
         except FormatError as error:
@@ -166,37 +185,50 @@ def _read_records(texts: list[str], key_id: str) -> tuple[list[record.Record], l
 
 def _is_own(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys) -> bool:
     """Whether a record of the key has this agent."""
-    texts = relayed[key_id].get("records", []) if key_id in relayed else []
-    records = _read_records(texts, key_id)[0]
-    return any(agent.agent_id == keys.agent_id for each in records for group in each.groups for agent in group.agents)
+    if key_id not in relayed:
+        return False
+    records, _problems = _read_records(relayed[key_id].get("records", []), key_id)
+    for revision in records:
+        for group in revision.groups:
+            if any(agent.agent_id == keys.agent_id for agent in group.agents):
+                return True
+    return False
 
 
 def _combine(problems: list[KeyopsError], key_id: str) -> KeyopsError:
     """The error to report: that the agent is not named only if nothing worse was found."""
     reasons = "; ".join(str(error) for error in problems)
-    return type(_choose_gravest(problems))(f"no share of key {key_id[:16]}... can be released: {reasons}")
+    error_class = type(_choose_gravest(problems))
+    return error_class(f"no share of key {key_id[:16]}... can be released: {reasons}")
 
 
 def _choose_gravest(problems: list[KeyopsError]) -> KeyopsError:
-    return ([error for error in problems if not isinstance(error, AgentUnknown)] or problems)[-1]
+    for error in reversed(problems):
+        if not isinstance(error, AgentUnknown):
+            return error
+    return problems[-1]
 
 
 def _has_approved(
     relayed: RelayedKey, request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare]
 ) -> bool:
     """Whether this agent's newest approval in the vault verifies and releases the same shares already."""
-    wanted = sorted(_list_released(share) for share in shares)
-    for text in relayed["approvals"].get(keys.agent_id, [])[-1:]:
-        try:
-            envelope = canonical.decode(text)
-            approval = approvals.Approval.verify(
-                envelope, keys.signing_key.public_key(), request_id=request_id, key_id=key_id, agent_id=keys.agent_id
-            )
-        except (FormatError, RecoveryError):
-            return False  # whatever that is, the next number is a sound one
-        same = sorted(_list_released(share) for share in approval.shares) == wanted
-        return same and approval.allow_file >= _allows_file(keys, shares)
-    return False
+    stored_approvals = relayed["approvals"].get(keys.agent_id, [])
+    if not stored_approvals:
+        return False
+    try:
+        envelope = canonical.decode(stored_approvals[-1])
+        approval = approvals.Approval.verify(
+            envelope, keys.signing_key.public_key(), request_id=request_id, key_id=key_id, agent_id=keys.agent_id
+        )
+    except (FormatError, RecoveryError):
+        return False  # a valid approval will be stored under the next number
+
+    stored_shares = sorted(_list_released(share) for share in approval.shares)
+    desired_shares = sorted(_list_released(share) for share in shares)
+    if stored_shares != desired_shares:
+        return False
+    return approval.allow_file or not _allows_file(keys, shares)
 
 
 def _allows_file(keys: release.AgentKeys, shares: list[approvals.ReleasedShare]) -> bool:
@@ -223,15 +255,19 @@ def _sign(
     return approval.sign(keys.signing_key)  # 7
 
 
-def _describe_key(sound: list[record.Record], request: RecoveryRequest, key_id: str) -> protocol.KeyDescription:
+def _describe_key(records: list[record.Record], request: RecoveryRequest, key_id: str) -> protocol.KeyDescription:
     """What the key is for, where it was, from the revisions whose shares are released, and where it is to go.
 
     The share vouches for the usage. Nothing vouches for the place: it is made fit to be shown, and no more.
     """
-    places = {(names.show(item.host), names.show(item.place)): None for item in sound}
+    locations = []
+    for revision in records:
+        location = KeyLocation(host=names.show(revision.host), place=names.show(revision.place))
+        if location not in locations:
+            locations.append(location)
     return {
-        "usages": sorted({item.usage for item in sound}),
-        "places": [{"host": host, "place": place} for host, place in places],
+        "usages": sorted({revision.usage for revision in records}),
+        "places": locations,
         "target": names.show(request.place_of(key_id)) or None,
     }
 

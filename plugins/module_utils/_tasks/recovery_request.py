@@ -16,7 +16,8 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Iterator
-from typing import Any
+from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -46,6 +47,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.token_request_key import RequestToken
+
 try:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec
@@ -58,66 +62,79 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, pr
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     try:
         return _ask(task, state_dir)
-    except KeyNotFound as error:  # the requester's, which an earlier task may be to make
+    except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
         _predictions.presume(error)
-        _read_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")
+        _read_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
         return _make_result(None, True, state_dir, [])
 
 
 def _ask(task: HostTask[protocol.Options], state_dir: str) -> FlowResult[protocol.CreateReply, protocol.Row]:
     params = task.params
     relay = task.read_relay(protocol.CREATE)
-    # The token that keys go to comes first: its lock is taken before any library looks at its tokens.
-    lock_in = lock_folder(state_dir, task.check_mode)
+    lock_directory = lock_folder(state_dir, task.check_mode)
+    # The target token is opened first, so that its lock is taken before any library enumerates its tokens.
     with (
         _open_token(task, state_dir) as token,
-        personal_keys.opened(params, ("signing_key",), lock_in) as (signing_key,),
+        personal_keys.opened(params, ("signing_key",), lock_directory) as (signing_key,),
     ):
         certificate = _read_certificate(params["signing_certificate"], signing_key)
-        wanted = _read_request(params, relay["host"], certificate)
+        desired = _read_request(params, relay["host"], certificate)
         if not task.check_mode:
-            open_requests.remove_expired(state_dir, times.now())
-        existing = _find(state_dir, wanted, token)
-        layer_key = relay.get("post_quantum_key")
-        made = existing if existing or task.check_mode else _make(state_dir, wanted, signing_key, token, layer_key)
-    other_end = [] if existing is None else _warn_of_other_end(existing.request, wanted, params["expires_in"])
-    return _make_result(made, existing is None, state_dir, other_end)
+            open_requests.remove_expired(state_dir, times.now())  # 1
+
+        existing = _find(state_dir, desired, token)  # 2
+        created = None
+        if existing is None and not task.check_mode:
+            created = _make(state_dir, desired, signing_key, token, relay.get("post_quantum_key"))  # 3
+
+    if existing is None:
+        return _make_result(created, True, state_dir, [])
+    expiry_warnings = _warn_of_other_end(existing.request, desired, params["expires_in"])
+    return _make_result(existing, False, state_dir, expiry_warnings)
 
 
 @contextlib.contextmanager
-def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Any]:
+def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[RequestToken | None]:
     """The token that keys go to (``token_request_key.RequestToken``), or None when all go into files."""
-    items = []
+    token_items = []
     for item in task.params["keys"] or []:
         if item["key"] and reference.is_token(item["key"]):
-            items.append(TokenItem(key_id=item["key_id"], key=item["key"], pin=item["pin"]))
+            token_items.append(TokenItem(key_id=item["key_id"], key=item["key"], pin=item["pin"]))
             continue
         if item["key"]:
             reference.parse_path(item["key"])
         if item["pin"] is not None:
             raise OptionError(f"pin: key {item['key_id'][:16]}... is recovered into a file, not a token; leave it out")
-    if not items:
+    if not token_items:
         yield None
         return
     # Not at the top: a host whose keys go into files loads nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import token_request_key
 
-    with token_request_key.opened(items, lock_folder(state_dir, task.check_mode)) as token:
+    with token_request_key.opened(token_items, lock_folder(state_dir, task.check_mode)) as token:
         yield token
 
 
 def _read_request(params: protocol.Options, host: str, certificate: bytes) -> RecoveryRequest:
-    places = {check_id(item["key_id"], "key_id"): item["key"] or "" for item in params["keys"] or []}
-    key_ids = tuple(sorted(places))
-    if not params["reason"].strip():
+    locations_by_key = {}
+    for item in params["keys"] or []:
+        key_id = check_id(item["key_id"], "key_id")
+        locations_by_key[key_id] = item["key"] or ""
+    key_ids = tuple(sorted(locations_by_key))
+    locations: tuple[str, ...] = ()
+    if any(locations_by_key.values()):
+        locations = tuple(locations_by_key[key_id] for key_id in key_ids)
+
+    reason = params["reason"].strip()  # a YAML block scalar ends with an unintended newline
+    if not reason:
         raise OptionError("reason: is empty; give a reason, because the agents base their decision on it")
-    # A block of YAML ends with a line end that nobody meant.
-    reason = params["reason"].strip()
     try:
         requests.check_shown(reason, host)
     except FormatError as error:
         raise OptionError(f"{error}, because it is shown to the agents") from error
+
     now = times.now()
+    lifetime = times.parse_duration(params["expires_in"], "expires_in")
     return RecoveryRequest(
         nonce="",
         key_ids=key_ids,
@@ -125,34 +142,44 @@ def _read_request(params: protocol.Options, host: str, certificate: bytes) -> Re
         host=host,
         reason=reason,
         created=times.write_time(now),
-        expires=times.write_time(now + times.parse_duration(params["expires_in"], "expires_in")),
+        expires=times.write_time(now + lifetime),
         one_time_key=b"",
         requester_certificate=certificate,
-        places=tuple(places[key_id] for key_id in key_ids) if any(places.values()) else (),
+        places=locations,
     )
 
 
-def _find(state_dir: str, wanted: RecoveryRequest, token: Any) -> open_requests.OpenRequest | None:
-    def essence(request: RecoveryRequest) -> tuple[object, ...]:
-        about = (request.key_ids, request.key_owner, request.host, request.reason, request.places)
-        return (*about, request.requester_certificate)
-
+def _find(state_dir: str, desired: RecoveryRequest, token: RequestToken | None) -> open_requests.OpenRequest | None:
     now = times.now()
-    open_ones, dummy = open_requests.load_all(state_dir)
-    for item in open_ones:
-        gone = token is not None and not token.has(item.request.token_key)  # the token was wiped since
-        if essence(item.request) == essence(wanted) and now < times.parse(item.request.expires) and not gone:
-            return item
+    stored_requests, _problems = open_requests.load_all(state_dir)
+    for pending in stored_requests:
+        if token is not None and not token.has(pending.request.token_key):
+            continue  # the token has been wiped since, or the request is not for this token
+        if _is_equivalent(pending.request, desired) and now < times.parse(pending.request.expires):
+            return pending
     return None
 
 
-def _warn_of_other_end(taken: RecoveryRequest, wanted: RecoveryRequest, expires_in: str) -> list[str]:
+def _is_equivalent(first: RecoveryRequest, second: RecoveryRequest) -> bool:
+    """Return whether two recovery requests have the same keys, owner, host, reason, targets and requester."""
+    return (
+        first.key_ids == second.key_ids
+        and first.key_owner == second.key_owner
+        and first.host == second.host
+        and first.reason == second.reason
+        and first.places == second.places
+        and first.requester_certificate == second.requester_certificate
+    )
+
+
+def _warn_of_other_end(reused: RecoveryRequest, desired: RecoveryRequest, expires_in: str) -> list[str]:
     """A warning when the open request was made for another time than is asked for now."""
-    open_for, asked = (times.parse(request.expires) - times.parse(request.created) for request in (taken, wanted))
-    if open_for == asked:
+    reused_lifetime = times.parse(reused.expires) - times.parse(reused.created)
+    desired_lifetime = times.parse(desired.expires) - times.parse(desired.created)
+    if reused_lifetime == desired_lifetime:
         return []
     return [
-        f"expires_in: the recovery request that is already open is reused; it expires at {taken.expires}, not in "
+        f"expires_in: the recovery request that is already open is reused; it expires at {reused.expires}, not in "
         f"{expires_in}. For another expiry, give another reason: that creates a new request, which the agents must "
         "approve again"
     ]
@@ -160,33 +187,38 @@ def _warn_of_other_end(taken: RecoveryRequest, wanted: RecoveryRequest, expires_
 
 def _make(
     state_dir: str,
-    wanted: RecoveryRequest,
+    desired: RecoveryRequest,
     signing_key: object,
-    token: Any,
-    layer_key: protocol.PostQuantumKeyPair | None,
+    token: RequestToken | None,
+    post_quantum_pair: protocol.PostQuantumKeyPair | None,
 ) -> open_requests.OpenRequest:
-    one_time_key = ec.generate_private_key(ec.SECP384R1())
-    spki = one_time_key.public_key().public_bytes(
+    ephemeral_key = ec.generate_private_key(ec.SECP384R1())
+    spki = ephemeral_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
-    members = {**wanted.__dict__, "nonce": secrets.token_hex(16), "one_time_key": spki}
+    request = replace(desired, nonce=secrets.token_hex(16), one_time_key=spki)
+
     if token is not None:
-        members["token_key"], members["token_key_hash"] = token.make(members["nonce"], wanted.expires)
-    members["post_quantum_key"] = canonical.decode(layer_key["public"]) if layer_key else b""
-    request = RecoveryRequest(**members)
+        token_key, token_key_hash = token.make(request.nonce, request.expires)
+        request = replace(request, token_key=token_key, token_key_hash=token_key_hash)
+
+    post_quantum_private_key = b""
+    if post_quantum_pair:
+        request = replace(request, post_quantum_key=canonical.decode(post_quantum_pair["public"]))
+        post_quantum_private_key = canonical.decode(post_quantum_pair["private"])
+
     request_id = request.make_id()
     envelope = request.sign(signing_key)
-    pkcs8 = one_time_key.private_bytes(
+    pkcs8 = ephemeral_key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    seed = canonical.decode(layer_key["private"]) if layer_key else b""
-    opened = open_requests.OpenRequest(request_id, request, envelope, pkcs8, post_quantum_key=seed)
-    open_requests.save(state_dir, opened)
-    return opened
+    pending = open_requests.OpenRequest(request_id, request, envelope, pkcs8, post_quantum_key=post_quantum_private_key)
+    open_requests.save(state_dir, pending)
+    return pending
 
 
-def _read_certificate(text: str, signing_key: object) -> bytes:
-    content = text if pem.looks_like_pem(text) else safe_files.read_file(text, 100_000)
+def _read_certificate(pem_or_path: str, signing_key: object) -> bytes:
+    content = pem_or_path if pem.looks_like_pem(pem_or_path) else safe_files.read_file(pem_or_path, 100_000)
     certificate = read_certificate(content, "signing_certificate", times.now())
     if key_id_of_certificate(certificate) != key_id_of_private_key(signing_key):
         raise OptionError("signing_certificate: it belongs to another key than signing_key")
@@ -195,13 +227,14 @@ def _read_certificate(text: str, signing_key: object) -> bytes:
 
 
 def _make_result(
-    opened: open_requests.OpenRequest | None, changed: bool, state_dir: str, other_end: list[str]
+    pending: open_requests.OpenRequest | None, changed: bool, state_dir: str, expiry_warnings: list[str]
 ) -> FlowResult[protocol.CreateReply, protocol.Row]:
-    dummy, unreadable = open_requests.load_all(state_dir)
-    warnings = [*unreadable, *other_end]
-    if opened is None:
+    _stored, file_problems = open_requests.load_all(state_dir)
+    warnings = file_problems + expiry_warnings
+    if pending is None:
         return FlowResult(changed, [], warnings=warnings, extra={"request_id": None, "expires": None})
-    results = [protocol.Row(key_id=key_id) for key_id in opened.request.key_ids]
-    extra = protocol.ReturnValues(request_id=opened.request_id, expires=opened.request.expires)
-    relay = protocol.CreateReply(envelope=canonical.encode(opened.envelope))
-    return FlowResult(changed, results, relay=relay, warnings=warnings, extra=extra)
+
+    rows = [protocol.Row(key_id=key_id) for key_id in pending.request.key_ids]
+    extra = protocol.ReturnValues(request_id=pending.request_id, expires=pending.request.expires)
+    relay = protocol.CreateReply(envelope=canonical.encode(pending.envelope))
+    return FlowResult(changed, rows, relay=relay, warnings=warnings, extra=extra)

@@ -17,7 +17,7 @@ from typing import cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _OPENED = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
 
 
-def list_event_keys(opened: Sequence[object], known: VaultContents) -> list[tuple[str, str]]:
+def list_event_keys(reported: Sequence[object], contents: VaultContents) -> list[tuple[str, str]]:
     """The pairs of an event, in the order of ``opened``.
 
     Args:
@@ -38,57 +38,71 @@ def list_event_keys(opened: Sequence[object], known: VaultContents) -> list[tupl
         FormatError: it says something else, or of another key, or names somebody who is not in the record or has not
             approved.
     """
-    for claim in opened:
+    for claim in reported:
         canonical.check_fields(claim, _OPENED, "a recovered key")
-    claims = cast(Sequence[UsedKeyRow], opened)
+    claims = cast(Sequence[UsedKeyRow], reported)
+
     key_ids = [claim["key_id"] for claim in claims]
     if len(set(key_ids)) != len(key_ids):
         raise FormatError("the host reported a key twice")
-    require_among(key_ids, known.keys)
-    return [(claim["key_id"], _describe(claim, known)) for claim in claims]
+    require_among(key_ids, contents.keys)
+    return [(claim["key_id"], _describe(claim, contents)) for claim in claims]
 
 
-def require_among(named: Iterable[object], key_ids: Collection[str]) -> None:
+def require_among(reported_ids: Iterable[object], key_ids: Collection[str]) -> None:
     """Raise FormatError unless all that the host names was asked for."""
-    if not all(isinstance(key_id, str) and key_id in key_ids for key_id in named):
-        raise FormatError("the host reported a key that was not requested")
+    for key_id in reported_ids:
+        if not isinstance(key_id, str) or key_id not in key_ids:
+            raise FormatError("the host reported a key that was not requested")
 
 
-def _describe(claim: UsedKeyRow, known: VaultContents) -> str:
+def _describe(claim: UsedKeyRow, contents: VaultContents) -> str:
     key_id = claim["key_id"]
     agent_ids = claim["agent_ids"]
-    for group in _list_groups(claim, known):
+    for group in _list_groups(claim, contents):
         names = {agent.agent_id: agent.name for agent in group.agents}
         if not all(isinstance(agent_id, str) and agent_id in names for agent_id in agent_ids):
             continue
+
         quorum = list(dict.fromkeys(agent_ids))
-        if len(quorum) < group.threshold or not all(agent_id in known.keys[key_id]["approvals"] for agent_id in quorum):
+        approvals = contents.keys[key_id]["approvals"]
+        if len(quorum) < group.threshold or not all(agent_id in approvals for agent_id in quorum):
             raise FormatError(f"key {key_id[:16]}...: the host reported agents who have not approved")
         agents = ", ".join(f"{names[agent_id]} ({agent_id[:16]})" for agent_id in quorum)
         return f"group {group.name}: {agents}"
     raise FormatError(f"key {key_id[:16]}...: the vault has no record with the agents that the host reported")
 
 
-def _list_groups(claim: UsedKeyRow, known: VaultContents) -> list[RecordedGroup]:
+def _list_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGroup]:
     """The groups that the host may mean."""
-    return [
-        group
-        for revision in known.revisions[claim["key_id"]]
-        if isinstance(revision, Record) and revision.number == claim["record"]
-        for group in revision.groups
-        if group.name == claim["group"]
-    ]
+    groups: list[RecordedGroup] = []
+    for revision in records.list_valid(contents.revisions[claim["key_id"]]):
+        if revision.number == claim["record"]:
+            groups.extend(group for group in revision.groups if group.name == claim["group"])
+    return groups
 
 
-def warn_of_former(vault: Vault, opened: Iterable[key_recovery.Row | UsedKeyRow], known: VaultContents) -> list[str]:
+def warn_of_former(
+    vault: Vault, reported: Iterable[key_recovery.Row | UsedKeyRow], contents: VaultContents
+) -> list[str]:
     """A warning if keys were recovered with shares that a change of agents has replaced."""
-    rows = [row for row in opened if row.get("group") and row.get("key_id") in known.revisions]
-    valid = {row["key_id"]: records.list_valid(known.revisions[row["key_id"]]) for row in rows}
+    rows = []
+    valid = {}
+    for row in reported:
+        if row.get("group") and row.get("key_id") in contents.revisions:
+            rows.append(row)
+            valid[row["key_id"]] = records.list_valid(contents.revisions[row["key_id"]])
+
     superseded = current_revisions.find_superseded(vault, valid)
-    if not (old := [row for row in rows if row["record"] in superseded[row["key_id"]]]):
+    outdated_rows = [row for row in rows if row["record"] in superseded[row["key_id"]]]
+    if not outdated_rows:
         return []
-    names = ", ".join(sorted({show(str(name)) for row in old for name in row["agents"]}))
+
+    agent_names: set[str] = set()
+    for row in outdated_rows:
+        agent_names.update(show(str(name)) for name in row["agents"])
+    names = ", ".join(sorted(agent_names))
     return [
-        f"{len(old)} key(s) were recovered by a former quorum ({names}), not by today's. Run the playbook agents to "
-        "retire the old shares"
+        f"{len(outdated_rows)} key(s) were recovered by a former quorum ({names}), not by today's. Run the playbook "
+        "agents to retire the old shares"
     ]

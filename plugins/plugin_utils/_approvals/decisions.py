@@ -18,7 +18,11 @@ from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedGroup,
+    check_digest,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
@@ -68,55 +72,75 @@ def read(vault: Vault, decision_id: str) -> Decision:
 
 def read_envelope(vault: Vault, decision_id: str) -> bytes:
     """The signed decision, unverified."""
-    objects = vault.read([paths.decision(decision_id)])
+    path = paths.decision(decision_id)
+    objects = vault.read([path])
     if not objects:
-        nearest = suggest_stored(vault, "decisions/", decision_id)
+        suggestion = suggest_stored(vault, "decisions/", decision_id)
         raise ObjectNotFound(
-            f"the vault has no decision {decision_id}{nearest}: compare the ID with what the requester was shown"
+            f"the vault has no decision {decision_id}{suggestion}: compare the ID with what the requester was shown"
         )
-    return objects[paths.decision(decision_id)]
+    return objects[path]
 
 
 def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
     """The targets, a page at a time."""
     for digest in decision.pages:
-        objects = vault.read([paths.decision(digest)])
+        path = paths.decision(digest)
+        objects = vault.read([path])
         if not objects:
             raise ObjectNotFound(f"page {digest} of the decision is missing from the vault; create a new decision")
-        yield decision_statement.read_page(objects[paths.decision(digest)], digest)
+        yield decision_statement.read_page(objects[path], digest)
 
 
-def read_poll(vault: Vault, decision_id: str, decision: Decision, sound: Mapping[str, Iterable[Record]]) -> Poll:
+def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping[str, Iterable[Record]]) -> Poll:
     """The approvals of all agents of these revisions."""
-    agents = {agent_id for revisions in sound.values() for agent_id in agents_of(revisions)}
-    wanted = {
-        paths.decision_approval(decision_id, agent_id, number): agent_id
-        for agent_id in agents
-        for number in range(1, _APPROVALS + 1)
-    }
+    agent_ids: set[str] = set()
+    for revisions in valid.values():
+        agent_ids.update(agents_of(revisions))
+
+    agents_by_path = {}
+    for agent_id in agent_ids:
+        for number in range(1, _APPROVALS + 1):
+            agents_by_path[paths.decision_approval(decision_id, agent_id, number)] = agent_id
+
     approvals: dict[str, list[bytes]] = {}
-    for path, envelope in vault.read(wanted).items():
-        approvals.setdefault(wanted[path], []).append(envelope)
+    for path, envelope in vault.read(agents_by_path).items():
+        approvals.setdefault(agents_by_path[path], []).append(envelope)
     return decision_statement.make_poll(decision_id, decision, approvals)
 
 
 def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
     """Whether there is a revision, and each one has a group that has agreed."""
-    agreed = (any(count_votes(group, poll).has_quorum for group in revision.groups) for revision in revisions)
-    return bool(revisions) and all(agreed)
+    if not revisions:
+        return False
+    return all(_has_approving_group(poll, revision) for revision in revisions)
+
+
+def _has_approving_group(poll: Poll, revision: Record) -> bool:
+    """Return whether a quorum of any of the revision's recovery groups has approved the decision."""
+    return any(count_votes(group, poll).has_quorum for group in revision.groups)
 
 
 def describe_missing(poll: Poll, revisions: Sequence[Record]) -> str:
     """Who has yet to approve, for the first of these revisions that is not decided; any of its groups will do."""
-    groups = next((revision.groups for revision in revisions if not is_decided(poll, [revision])), ())
-    tallies = ((group.name, count_votes(group, poll)) for group in groups)
-    missing = " or ".join(
-        f"{tally.missing} more of {name} ({', '.join(agent.name for agent in tally.awaited)})"
-        for name, tally in tallies
-    )
-    if len({revision.sealed_key for revision in revisions}) > 1:
+    alternatives = []
+    for revision in revisions:
+        if not _has_approving_group(poll, revision):
+            alternatives = [_describe_awaited_agents(poll, group) for group in revision.groups]
+            break
+    missing = " or ".join(alternatives)
+
+    sealed_keys = {revision.sealed_key for revision in revisions}
+    if len(sealed_keys) > 1:
         return f"{missing}; if too many of them are lost, the playbook agents must first retire their old revision"
     return missing
+
+
+def _describe_awaited_agents(poll: Poll, group: RecordedGroup) -> str:
+    """Describe how many more approvals a recovery group needs, and who can give them."""
+    tally = count_votes(group, poll)
+    names = ", ".join(agent.name for agent in tally.awaited)
+    return f"{tally.missing} more of {group.name} ({names})"
 
 
 def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes) -> None:
@@ -125,7 +149,7 @@ def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes)
     def path_of(name: str, number: int) -> str:
         return paths.decision_approval(decision_id, name, number)
 
-    numbered.add(vault, path_of, {agent_id: lambda dummy: envelope})
+    numbered.add(vault, path_of, {agent_id: lambda _number: envelope})
 
 
 def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "") -> None:
@@ -133,10 +157,11 @@ def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str
     check_reason(reason)
     common = {"format": _HOLD, "reason": reason, "decision_id": decision_id, "created": times.write_time(times.now())}
 
-    def write(key_id: str) -> Callable[[int], bytes]:
+    def build_serializer(key_id: str) -> Callable[[int], bytes]:
+        """Return the function that serializes this key's hold, given its number."""
         return lambda number: canonical.dumps({**common, "key_id": key_id, "number": number})
 
-    numbered.add(vault, paths.hold, {key_id: write(key_id) for key_id in key_ids})
+    numbered.add(vault, paths.hold, {key_id: build_serializer(key_id) for key_id in key_ids})
 
 
 def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
@@ -154,45 +179,63 @@ def parse_hold(content: bytes) -> Hold:
 
 def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
     """Of each key with holds that no quorum has released, their reasons."""
-    holds = {key_id: list(map(parse_hold, series)) for key_id, series in read_holds(vault, key_ids).items()}
-    releases = [(hold["decision_id"], key_id) for key_id in holds for hold in holds[key_id] if hold["decision_id"]]
-    decided = _find_decided(vault, "lift_hold", releases)
+    holds_by_key = {}
+    releases = []
+    for key_id, contents in read_holds(vault, key_ids).items():
+        holds = [parse_hold(content) for content in contents]
+        holds_by_key[key_id] = holds
+        for hold in holds:
+            if hold["decision_id"]:
+                releases.append((hold["decision_id"], key_id))
+    approved_releases = _find_decided(vault, "lift_hold", releases)
+
     held: dict[str, list[str]] = {}
-    for key_id, series in holds.items():
-        valid = [index for index, hold in enumerate(series) if decided.get((hold["decision_id"], key_id)) == index]
-        if standing := series[max(valid, default=-1) + 1 :]:
-            held[key_id] = [hold["reason"] for hold in standing]
+    for key_id, holds in holds_by_key.items():
+        first_active = 0
+        for index, hold in enumerate(holds):
+            # A release counts only if it directly follows the holds that its decision covers.
+            if approved_releases.get((hold["decision_id"], key_id)) == index:
+                first_active = index + 1
+        active_holds = holds[first_active:]
+        if active_holds:
+            held[key_id] = [hold["reason"] for hold in active_holds]
     return held
 
 
 def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """By key ID the decision, of keys that are marked as destroyed by a quorum and have got no hold since."""
     marks = destroyed_archives.read_marks(vault, key_ids)
-    decided = _find_decided(vault, "destroy", [(decision_id, key_id) for key_id, decision_id in marks.items()])
-    series = read_holds(vault, marks)
+    pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
+    decided = _find_decided(vault, "destroy", pairs)
+    stored_holds = read_holds(vault, marks)
     held = find_held(vault, marks)
-    return {
-        key_id: decision_id
-        for (decision_id, key_id), holds in decided.items()
-        if holds == len(series[key_id]) and key_id not in held
-    }
+
+    decision_ids = {}
+    for (decision_id, key_id), hold_count in decided.items():
+        if hold_count == len(stored_holds[key_id]) and key_id not in held:
+            decision_ids[key_id] = decision_id
+    return decision_ids
 
 
 def _find_decided(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
     """Of pairs of decision ID and key ID, those that a quorum has decided, and how many holds the key had then."""
-    wanted: dict[str, set[str]] = {}
+    keys_by_decision: dict[str, set[str]] = {}
     for decision_id, key_id in pairs:
-        wanted.setdefault(decision_id, set()).add(key_id)
-    decided = {}
-    for decision_id, key_ids in wanted.items():
+        keys_by_decision.setdefault(decision_id, set()).add(key_id)
+
+    hold_counts = {}
+    for decision_id, key_ids in keys_by_decision.items():
+        targets: list[Target] = []
         try:
             decision = read(vault, check_digest(decision_id))
-            targets = [target for page in read_targets(vault, decision) for target in page if target.key_id in key_ids]
+            for page in read_targets(vault, decision):
+                targets.extend(target for target in page if target.key_id in key_ids)
         except (FormatError, RecoveryError, ObjectNotFound):
-            continue  # it decides nothing
-        present = current_revisions.read_present(vault, key_ids)
-        poll = read_poll(vault, decision_id, decision, present)
+            continue  # a missing or invalid decision approves nothing
+
+        current = current_revisions.read_present(vault, key_ids)
+        poll = read_poll(vault, decision_id, decision, current)
         for target in targets:
-            if decision.purpose == purpose and is_decided(poll, present[target.key_id]):
-                decided[decision_id, target.key_id] = target.holds
-    return decided
+            if decision.purpose == purpose and is_decided(poll, current[target.key_id]):
+                hold_counts[decision_id, target.key_id] = target.holds
+    return hold_counts

@@ -17,7 +17,6 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OpenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import PostQuantumKeyPair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
@@ -31,19 +30,24 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None
 
     Nor is there a key where this machine's library knows none. Then approvals have no layer, and the audit counts that.
     """
-    sound = [revision for series in revisions.values() for revision in series if isinstance(revision, Record)]
-    if not stored_shares.has_layers(vault, {path for revision in sound for path in records.parts_of(revision)}):
+    object_paths: set[str] = set()
+    for series in revisions.values():
+        for revision in records.list_valid(series):
+            object_paths.update(records.parts_of(revision))
+    if not stored_shares.has_layers(vault, object_paths):
         return None, []
+
     # Not at the top: many archives have no layers.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
     try:
         key = post_quantum_keys.make("ml-kem-1024")
     except MissingLibrary as error:
-        return None, [
+        warning = (
             "the agents will release their shares without the post-quantum layer that protects them in the vault: "
             f"{error}"
-        ]
+        )
+        return None, [warning]
     private = canonical.encode(post_quantum_keys.dump(key))
     public = canonical.encode(post_quantum_keys.encode_public_key(key))
     return PostQuantumKeyPair(private=private, public=public), []
@@ -51,10 +55,14 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None
 
 def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
     """Whether an approval of one of these keys has the layer."""
-    return any(any(_list_layered(about["approvals"])) for about in keys.values())
+    for relayed in keys.values():
+        layers = _list_layered(relayed["approvals"])
+        if any(layers):
+            return True
+    return False
 
 
-def take_off(keys: Mapping[str, RelayedKey], sealed: bytes, secret: bytes) -> dict[str, RelayedKey]:
+def take_off(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes) -> dict[str, RelayedKey]:
     """What the vault has about the keys, with what is inside the layers of their approvals in ``inner``, by digest.
 
     Args:
@@ -71,21 +79,26 @@ def take_off(keys: Mapping[str, RelayedKey], sealed: bytes, secret: bytes) -> di
         post_quantum_layer_open,
     )
 
-    private_key = post_quantum_keys.load(AESGCM(secret).decrypt(sealed[:12], sealed[12:], None))
-    inner: dict[str, dict[str, str]] = {key_id: {} for key_id in keys}
-    for key_id, about in keys.items():
-        for digest, message in _list_layered(about["approvals"]):
-            with contextlib.suppress(OpenError):  # the host names the agent whose approval does not count
-                inner[key_id][digest] = canonical.encode(
-                    post_quantum_layer_open.remove_layer(message, private_key, digest)
-                )
-    return {key_id: {**about, "inner": inner[key_id]} for key_id, about in keys.items()}
+    nonce = encrypted_key[:12]
+    ciphertext = encrypted_key[12:]
+    private_key = post_quantum_keys.load(AESGCM(secret).decrypt(nonce, ciphertext, None))
+
+    decrypted_keys: dict[str, RelayedKey] = {}
+    for key_id, relayed in keys.items():
+        contents = {}
+        for digest, message in _list_layered(relayed["approvals"]):
+            with contextlib.suppress(OpenError):  # the host reports the agent whose approval does not count
+                content = post_quantum_layer_open.remove_layer(message, private_key, digest)
+                contents[digest] = canonical.encode(content)
+        decrypted_keys[key_id] = {**relayed, "inner": contents}
+    return decrypted_keys
 
 
 def _list_layered(approvals: Mapping[str, Iterable[str]]) -> Iterator[tuple[str, bytes]]:
     """Digest and layered message of everything that these approvals release with a layer; nothing is verified."""
-    for envelopes in approvals.values():
-        for approval in Approval.list_unverified(map(canonical.decode, envelopes)):
+    for encoded_envelopes in approvals.values():
+        envelopes = (canonical.decode(text) for text in encoded_envelopes)
+        for approval in Approval.list_unverified(envelopes):
             for share in approval.shares:
                 if share.message_digest:
                     yield share.message_digest, share.message

@@ -67,15 +67,21 @@ class SentLetter:
 
 def write_line(row: LetterFacts) -> str:
     """Such a row in words."""
-    note = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
+    outcome = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
     is_optional = cast(LetterRow, row).get("optional")  # not every caller's rows have this member
     optional = "; no reply is required" if is_optional else ""
-    return f"{row['agent']} is asked to {STEPS[row['step']]} (since {row['sent'][:10]}{optional}){note}"
+    return f"{row['agent']} is asked to {STEPS[row['step']]} (since {row['sent'][:10]}{optional}){outcome}"
 
 
 def read_last_round(vault: Vault) -> list[SentLetter]:
     """The letters that the officer's last run left open."""
-    return [sent for letter_id in _read_newest(vault)[1] if (sent := read_letter(vault, letter_id))]
+    _number, letter_ids = _read_newest(vault)
+    sent_letters = []
+    for letter_id in letter_ids:
+        sent = read_letter(vault, letter_id)
+        if sent is not None:
+            sent_letters.append(sent)
+    return sent_letters
 
 
 def read_open(vault: Vault) -> list[SentLetter]:
@@ -85,35 +91,47 @@ def read_open(vault: Vault) -> list[SentLetter]:
 
 def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:
     """None if the vault has never issued it."""
-    content = vault.read([paths.letter(letter_id)]).get(paths.letter(letter_id), b"")
+    path = paths.letter(letter_id)
+    content = vault.read([path]).get(path, b"")
     try:
         letter = Letter.parse(content)
     except FormatError:
         return None
+
     answer = None
     for envelope in read_answers(vault, letter):
-        with contextlib.suppress(FormatError, RecoveryError):  # not the agent's, so they are still awaited
+        with contextlib.suppress(FormatError, RecoveryError):  # not from the agent, whose reply is still awaited
             answer = verify_answer(envelope, letter)
-    return SentLetter(letter_id, letter, answer) if canonical.hash_bytes(content) == letter_id else None
+
+    if canonical.hash_bytes(content) != letter_id:
+        return None
+    return SentLetter(letter_id, letter, answer)
 
 
 def read_answers(vault: Vault, letter: Letter) -> list[bytes]:
     """The envelopes, oldest first and unverified."""
     agent_id = letter.to.agent_id
-    return numbered.read(vault, partial(paths.answer, letter.make_id()), [agent_id])[agent_id]
+    path_of = partial(paths.answer, letter.make_id())
+    return numbered.read(vault, path_of, [agent_id])[agent_id]
 
 
 def add_answer(vault: Vault, letter: Letter, envelope: bytes) -> None:
     """Store an answer after the statements that it is about."""
-    numbered.add(vault, partial(paths.answer, letter.make_id()), {letter.to.agent_id: lambda _number: envelope})
+    path_of = partial(paths.answer, letter.make_id())
+    numbered.add(vault, path_of, {letter.to.agent_id: lambda _number: envelope})
 
 
 def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
     """Make these the open letters; returns whether others were."""
-    (number, before), wanted = _read_newest(vault), tuple(sorted(letter_ids))
-    if wanted != before and not vault.create({paths.mailbox(number + 1): Mailbox(wanted).dump()}):
+    number, current_ids = _read_newest(vault)
+    desired_ids = tuple(sorted(letter_ids))
+    if desired_ids == current_ids:
+        return False
+
+    created = vault.create({paths.mailbox(number + 1): Mailbox(desired_ids).dump()})
+    if not created:
         raise VaultUnavailable("another run of the playbook agents is writing letters; run it again afterwards")
-    return wanted != before
+    return True
 
 
 def _read_newest(vault: Vault) -> tuple[int, tuple[str, ...]]:
@@ -122,7 +140,10 @@ def _read_newest(vault: Vault) -> tuple[int, tuple[str, ...]]:
     number = 0
     while paths.mailbox(number + 1) in listed:
         number += 1
+
     try:
-        return number, Mailbox.parse(vault.read([paths.mailbox(number)]).get(paths.mailbox(number), b"")).letters
+        path = paths.mailbox(number)
+        content = vault.read([path]).get(path, b"")
+        return number, Mailbox.parse(content).letters
     except FormatError:
         return number, ()

@@ -28,8 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import car
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+#: Key ID and agent ID to envelopes.
+_Approvals = dict[tuple[str, str], list[bytes]]
 
-def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: str) -> AgentFiles:
+
+def write_requests(source: Vault, request_id: str, key_ids: list[str], directory: str) -> AgentFiles:
     """Write a file for each agent of these keys; returns the paths, and those of them that are for former agents.
 
     Former agents have successors. Their old shares open the keys still, should the successors fail.
@@ -38,71 +41,79 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], folder: s
         OptionError: the folder is no absolute path.
         FileError: a file cannot be written.
     """
-    _require_absolute(folder)
+    _require_absolute(directory)
     vault = RememberingVault(source)
-    sound = records.read_valid(vault, key_ids)
-    superseded = current_revisions.find_superseded(source, sound)
-    names = sorted(_name_agents(revision for series in sound.values() for revision in series))
-    present = _name_agents(
-        revision for key_id, series in sound.items() for revision in series if revision.number not in superseded[key_id]
-    )
-    alarm_notes = alarms.make_objects(alarms.read_with_log(source, key_ids))
+    valid = records.read_valid(vault, key_ids)
+    superseded = current_revisions.find_superseded(source, valid)
+
+    all_agents: set[str] = set()
+    current_agents: set[str] = set()
+    for key_id, revisions in valid.items():
+        current = [revision for revision in revisions if revision.number not in superseded[key_id]]
+        all_agents |= _name_agents(revisions)
+        current_agents |= _name_agents(current)
+    names = sorted(all_agents)
+
+    alarm_objects = alarms.make_objects(alarms.read_with_log(source, key_ids))
     files = []
     for number, name in enumerate(names, start=1):
+        # Perform the reads of recovery_approval, so that vault.objects collects what this agent needs.
         vault.objects = {}
         vault.read([paths.request(request_id)])
         event_log.read_head(vault)
         vault_contents.read(vault, request_id, key_ids, for_agent=name)
-        vault.objects.update(alarm_notes)
-        shown = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
-        path = os.path.join(folder, f"{request_id[:8]}-{shown}{carried.REQUEST}")
+        vault.objects.update(alarm_objects)
+
+        safe_name = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
+        path = os.path.join(directory, f"{request_id[:8]}-{safe_name}{carried.REQUEST}")
         files.append(safe_files.NewFile(path, carried.dump(vault.objects)))
-    if len({file.path for file in files}) < len(files):
+
+    distinct_paths = {file.path for file in files}
+    if len(distinct_paths) < len(files):
         files = [replace(file, path=_number(file.path, number)) for number, file in enumerate(files, start=1)]
-    safe_files.make_private_folder(folder)
+    safe_files.make_private_folder(directory)
     safe_files.replace_all(files)
-    former = [file.path for file, name in zip(files, names) if name not in present]
-    return {"agent_files": [file.path for file in files], "former_agent_files": former}
+
+    former_paths = [file.path for file, name in zip(files, names) if name not in current_agents]
+    return {"agent_files": [file.path for file in files], "former_agent_files": former_paths}
 
 
 def _name_agents(revisions: Iterable[Record]) -> set[str]:
     return {agent.name for agent in records.list_agents(revisions)}
 
 
-def read_folder(vault: Vault, request_id: str, folder: str) -> tuple[dict[str, _Approvals], list[str]]:
+def read_folder(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[str]]:
     """The approvals in a directory by file name, and a sentence for each invalid file.
 
     Raises:
         OptionError: the directory is not an absolute path, or does not exist.
     """
-    _require_absolute(folder)
+    _require_absolute(directory)
     try:
-        names = sorted(name for name in os.listdir(folder) if name.endswith(carried.APPROVAL))
+        names = sorted(name for name in os.listdir(directory) if name.endswith(carried.APPROVAL))
     except OSError as error:
         raise OptionError(
-            f"agent_files: {folder}: {error.strerror}; specify the directory that contains the approval files"
+            f"agent_files: {directory}: {error.strerror}; specify the directory that contains the approval files"
         ) from error
+
     files = {}
     problems = []
     for name in names:
         try:
-            files[name] = _load_approvals(vault, os.path.join(folder, name), request_id)
+            files[name] = _load_approvals(vault, os.path.join(directory, name), request_id)
         except KeyopsError as error:
             problems.append(str(error))
     return files, problems
 
 
-def _require_absolute(folder: str) -> None:
-    if not os.path.isabs(folder):
-        raise OptionError(f"agent_files: {folder!r} is not an absolute path; begin it with /")
+def _require_absolute(directory: str) -> None:
+    if not os.path.isabs(directory):
+        raise OptionError(f"agent_files: {directory!r} is not an absolute path; begin it with /")
 
 
 def _number(path: str, number: int) -> str:
-    return f"{path[: -len(carried.REQUEST)]}-{number}{carried.REQUEST}"
-
-
-#: Key ID and agent ID to envelopes.
-_Approvals = dict[tuple[str, str], list[bytes]]
+    stem = path[: -len(carried.REQUEST)]
+    return f"{stem}-{number}{carried.REQUEST}"
 
 
 def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
@@ -112,9 +123,10 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
         approvals = _read_approvals(objects, request_id)
         if not approvals and os.path.basename(path).startswith(f"{request_id[:8]}-"):
             raise FormatError(f"it contains no approval of request {request_id}")
-        walked = records.walk(vault, {key_id for key_id, dummy in approvals})
+
+        valid = records.read_valid(vault, {key_id for key_id, _agent_id in approvals})
         for key_id, agent_id in approvals:
-            if agent_id not in freezes.agents_of(each for each in walked[key_id] if isinstance(each, Record)):
+            if agent_id not in freezes.agents_of(valid[key_id]):
                 raise FormatError(f"no record of key {key_id[:16]}... lists the agent {agent_id[:16]}...")
     except FormatError as error:
         raise FormatError(f"{path}: {error}; have it sent again") from error
@@ -125,7 +137,7 @@ def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals
     """Those of this request; a folder may have older ones, too."""
     approvals: _Approvals = {}
     for path, content in sorted(objects.items()):
-        parts = path.split("/")
+        parts = path.split("/")  # approvals/<request ID>/<key ID>/<agent ID>/<number>
         if len(parts) != 5 or parts[0] != "approvals":
             raise FormatError(f"{path[:80]!r} is not an approval")
         key_id = check_digest(parts[2])
@@ -137,21 +149,36 @@ def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals
 
 def find_new(vault: Vault, request_id: str, approvals: _Approvals) -> _Approvals:
     """Those that the vault does not have."""
-    numbers = range(1, vault_contents.MOST_APPROVALS + 1)
-    wanted = {paths.approval(request_id, *who, number): who for who in approvals for number in numbers}
-    known = {(wanted[path], canonical.hash_bytes(content)) for path, content in vault.read(wanted).items()}
-    new = {
-        who: [envelope for envelope in envelopes if (who, canonical.hash_bytes(envelope)) not in known]
-        for who, envelopes in approvals.items()
-    }
-    return {who: envelopes for who, envelopes in new.items() if envelopes}
+    ids_by_path = {}
+    for key_id, agent_id in approvals:
+        for path in _list_approval_paths(request_id, key_id, agent_id):
+            ids_by_path[path] = (key_id, agent_id)
+
+    stored = set()
+    for path, content in vault.read(ids_by_path).items():
+        stored.add((ids_by_path[path], canonical.hash_bytes(content)))
+
+    new_approvals: _Approvals = {}
+    for ids, envelopes in approvals.items():
+        for envelope in envelopes:
+            if (ids, canonical.hash_bytes(envelope)) not in stored:
+                new_approvals.setdefault(ids, []).append(envelope)
+    return new_approvals
 
 
-def predict(vault: Vault, request_id: str, new: _Approvals) -> dict[str, bytes]:
+def predict(vault: Vault, request_id: str, new_approvals: _Approvals) -> dict[str, bytes]:
     """Where ``vault_contents.create_approval`` would put them."""
-    placed: dict[str, bytes] = {}
-    for who, envelopes in new.items():
-        places = [paths.approval(request_id, *who, number) for number in range(1, vault_contents.MOST_APPROVALS + 1)]
-        taken = vault.exists(places)
-        placed.update(zip((path for path in places if path not in taken), envelopes))
-    return placed
+    objects: dict[str, bytes] = {}
+    for (key_id, agent_id), envelopes in new_approvals.items():
+        candidates = _list_approval_paths(request_id, key_id, agent_id)
+        existing = vault.exists(candidates)
+        free_paths = [path for path in candidates if path not in existing]
+        for path, envelope in zip(free_paths, envelopes):
+            objects[path] = envelope
+    return objects
+
+
+def _list_approval_paths(request_id: str, key_id: str, agent_id: str) -> list[str]:
+    """Return all vault paths at which an agent's approvals of one key can be stored, in order."""
+    numbers = range(1, vault_contents.MOST_APPROVALS + 1)
+    return [paths.approval(request_id, key_id, agent_id, number) for number in numbers]

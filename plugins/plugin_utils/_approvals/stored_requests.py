@@ -34,11 +34,12 @@ def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:
 
 def read(vault: Vault, request_id: str) -> bytes:
     """The signed request, unverified; raises ObjectNotFound when there is none."""
-    objects = vault.read([paths.request(request_id)])
+    path = paths.request(request_id)
+    objects = vault.read([path])
     if not objects:
         cause = _explain_missing(vault) + suggest_stored(vault, "requests/", request_id)
         raise ObjectNotFound(f"{cause}: compare the ID {request_id} with what the owner's host shows")
-    return objects[paths.request(request_id)]
+    return objects[path]
 
 
 def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
@@ -54,14 +55,17 @@ def require_standing(vault: Vault, envelope: bytes | None, state: host_states.Ho
     """
     try:
         request = RecoveryRequest.read_unverified(envelope or b"")
-        signer = key_id_of_certificate(request.requester_certificate)
+        signer_id = key_id_of_certificate(request.requester_certificate)
     except FormatError:
         return
-    if (state or host_states.require_in_service(vault, request.host)).voids(request.created):
+
+    if state is None:
+        state = host_states.require_in_service(vault, request.host)
+    if state.voids(request.created):
         raise HostRefused(
             f"the request is void: {show(request.host)} created it before the host was rebuilt. Create a new request"
         )
-    bans.refuse(vault, {"the requester's key": signer})
+    bans.refuse(vault, {"the requester's key": signer_id})
 
 
 def _explain_missing(vault: Vault) -> str:

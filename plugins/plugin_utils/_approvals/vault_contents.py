@@ -59,58 +59,86 @@ def read(
         envelope: the request, if the caller has read it already.
     """
     path = paths.request(request_id)
-    stored_requests.require_standing(vault, envelope or vault.read([path]).get(path))
-    walked = records.walk(vault, key_ids)
-    frozen = freezes.find_frozen(vault, key_ids, walked)
-    # Of a key whose freezes are lifted for some revisions, the others stay shut.
-    usable = {
-        key_id: freezes.list_usable(series, frozen.get(key_id)) or freezes.list_usable(series, None)
-        for key_id, series in walked.items()
-    }
-    retired = {} if for_agent else _find_retired(vault, walked)
-    voters = {key_id: freezes.agents_of(revisions) - retired.get(key_id, set()) for key_id, revisions in usable.items()}
+    if not envelope:
+        envelope = vault.read([path]).get(path)
+    stored_requests.require_standing(vault, envelope)
+
+    all_revisions = records.walk(vault, key_ids)
+    frozen = freezes.find_frozen(vault, key_ids, all_revisions)
+    usable = {}
+    for key_id, series in all_revisions.items():
+        # If a key is unfrozen for only some revisions, the others are withheld. If it is frozen for all, they are all
+        # sent with the reason for the freeze.
+        usable[key_id] = freezes.list_usable(series, frozen.get(key_id))
+        if not usable[key_id]:
+            usable[key_id] = freezes.list_usable(series, None)
+
+    retired = {} if for_agent else _find_retired(vault, all_revisions)
+    voters = {}
+    for key_id, revisions in usable.items():
+        voters[key_id] = freezes.agents_of(revisions) - retired.get(key_id, set())
     approvals = _read_approvals(vault, request_id, voters)
-    shares = read_shares(vault, usable, for_agent) if for_agent else {}
-    sealed = {} if for_agent else _read_sealed_keys(vault, usable)
-    # A restored backup may bring back a destroyed key together with an open request for it.
-    destroyed_archives.refuse(decisions.find_condemned(vault, [key_id for key_id in sealed if sealed[key_id]]))
-    contents: dict[str, RelayedKey] = {
-        key_id: {
+
+    if for_agent:
+        shares = read_shares(vault, usable, for_agent)
+        sealed = {}
+    else:
+        shares = {}
+        sealed = _read_sealed_keys(vault, usable)
+    # A restored backup may bring back a destroyed key together with a pending recovery request for it.
+    recoverable_ids = [key_id for key_id in sealed if sealed[key_id]]
+    destroyed_archives.refuse(decisions.find_condemned(vault, recoverable_ids))
+
+    relayed: dict[str, RelayedKey] = {}
+    for key_id, revisions in usable.items():
+        relayed[key_id] = {
             "records": encode_records(revisions),
             "approvals": approvals.get(key_id, {}),
             "frozen": explain_freeze(frozen.get(key_id)),
             "shares": shares.get(key_id, {}),
             "sealed": sealed.get(key_id, {}),
         }
-        for key_id, revisions in usable.items()
-    }
-    return VaultContents(contents, walked)
+    return VaultContents(relayed, all_revisions)
 
 
-def _find_retired(vault: Vault, walked: Walked) -> dict[str, set[str]]:
+def _find_retired(vault: Vault, all_revisions: Walked) -> dict[str, set[str]]:
     """By key ID, the former agents whose shares were destroyed. What they approved before is not relayed."""
-    valid = {key_id: records.list_valid(series) for key_id, series in walked.items()}
+    valid = {key_id: records.list_valid(series) for key_id, series in all_revisions.items()}
     superseded = current_revisions.find_superseded(vault, valid)
-    former: dict[tuple[str, str], set[str]] = {}
+
+    # The paths of the former agents' shares, by key ID and agent ID.
+    former_shares: dict[tuple[str, str], set[str]] = {}
+    all_paths = set()
     for key_id, revisions in valid.items():
-        present = freezes.agents_of([item for item in revisions if item.number not in superseded[key_id]])
-        for agent in (agent for agent in records.list_agents(revisions) if agent.agent_id not in present):
-            former.setdefault((key_id, agent.agent_id), set()).add(paths.share(agent.agent_id, agent.share))
+        current = [revision for revision in revisions if revision.number not in superseded[key_id]]
+        current_agents = freezes.agents_of(current)
+        for agent in records.list_agents(revisions):
+            if agent.agent_id not in current_agents:
+                path = paths.share(agent.agent_id, agent.share)
+                former_shares.setdefault((key_id, agent.agent_id), set()).add(path)
+                all_paths.add(path)
+    if not former_shares:
+        return {}
+
     try:
-        stored = stored_shares.find(vault, set[str]().union(*former.values())) if former else frozenset()
+        stored = stored_shares.find(vault, all_paths)
     except VaultForbidden:
-        return {}  # the warning about a former quorum remains
+        return {}  # a recovery by former agents still causes a warning
+
     retired: dict[str, set[str]] = {}
-    for (key_id, agent_id), shares in former.items():
-        if stored.isdisjoint(shares):
+    for (key_id, agent_id), share_paths in former_shares.items():
+        if stored.isdisjoint(share_paths):
             retired.setdefault(key_id, set()).add(agent_id)
     return retired
 
 
-def read_for_agent(vault: Vault, wanted: Sound, agent: str) -> dict[str, RecordsAndShares]:
+def read_for_agent(vault: Vault, revisions_by_key: Sound, agent: str) -> dict[str, RecordsAndShares]:
     """By key ID, these revisions and the shares of the agent with this name or ID."""
-    shares = read_shares(vault, wanted, agent)
-    return {key_id: {"records": encode_records(wanted[key_id]), "shares": shares.get(key_id, {})} for key_id in wanted}
+    shares = read_shares(vault, revisions_by_key, agent)
+    relayed: dict[str, RecordsAndShares] = {}
+    for key_id, revisions in revisions_by_key.items():
+        relayed[key_id] = {"records": encode_records(revisions), "shares": shares.get(key_id, {})}
+    return relayed
 
 
 def encode_records(revisions: Iterable[Record]) -> list[str]:
@@ -118,23 +146,37 @@ def encode_records(revisions: Iterable[Record]) -> list[str]:
     return [canonical.encode(record.dump(revision)) for revision in revisions]
 
 
-def describe_problems(walked: Iterable[Iterable[records.RevisionOrProblem]]) -> tuple[str, ...]:
+def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProblem]]) -> tuple[str, ...]:
     """A sentence for every object among these records that is none."""
-    return tuple(item.warning for series in walked for item in series if isinstance(item, records.RecordProblem))
+    warnings = []
+    for series in revision_series:
+        for item in series:
+            if isinstance(item, records.RecordProblem):
+                warnings.append(item.warning)
+    return tuple(warnings)
 
 
 def explain_freeze(freeze: freezes.Frozen | None) -> str | None:
     """Why a key may not be given back, or None when nothing forbids it."""
-    return None if freeze is None or freeze.lifted_for else f"{freeze.reason}. {_LIFTING}"
+    if freeze is None or freeze.lifted_for:
+        return None
+    return f"{freeze.reason}. {_LIFTING}"
 
 
 def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[str, dict[str, str]]:
     """By key ID, the sealed keys of its revisions by their digests, in one bulk read."""
-    digests = {key_id: [revision.sealed_key for revision in revisions] for key_id, revisions in usable.items()}
-    sealed = _fetch(vault, [paths.sealed_key(digest) for named in digests.values() for digest in named])
-    return {
-        key_id: {digest: sealed[digest] for digest in named if digest in sealed} for key_id, named in digests.items()
-    }
+    sealed_paths: list[str] = []
+    for revisions in usable.values():
+        sealed_paths.extend(paths.sealed_key(revision.sealed_key) for revision in revisions)
+    fetched = _fetch(vault, sealed_paths)
+
+    sealed_keys: dict[str, dict[str, str]] = {}
+    for key_id, revisions in usable.items():
+        sealed_keys[key_id] = {}
+        for revision in revisions:
+            if revision.sealed_key in fetched:
+                sealed_keys[key_id][revision.sealed_key] = fetched[revision.sealed_key]
+    return sealed_keys
 
 
 def read_shares(vault: Vault, usable: dict[str, list[Record]], agent_name: str) -> dict[str, dict[str, str]]:
@@ -164,41 +206,45 @@ def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dic
     Raises:
         VaultForbidden: when there are shares, and none of them may be read.
     """
-    by_agent: dict[str, list[str]] = {}
-    for agent in (agent for revision in revisions for group in revision.groups for agent in group.agents):
+    paths_by_agent: dict[str, list[str]] = {}
+    for agent in records.list_agents(revisions):
         if agent_name in (agent.name, agent.agent_id):
-            by_agent.setdefault(agent.agent_id, []).append(paths.share(agent.agent_id, agent.share))
+            paths_by_agent.setdefault(agent.agent_id, []).append(paths.share(agent.agent_id, agent.share))
+
     fetched: dict[str, str] = {}
     refusals: list[VaultForbidden] = []
-    for names in by_agent.values():
+    for share_paths in paths_by_agent.values():
         try:
-            fetched.update(_fetch(vault, names))
+            fetched.update(_fetch(vault, share_paths))
         except VaultForbidden as error:
             refusals.append(error)
-    if refusals and len(refusals) == len(by_agent):
+    if refusals and len(refusals) == len(paths_by_agent):
         raise refusals[0]
     return fetched
 
 
-def _fetch(vault: Vault, names: list[str]) -> dict[str, str]:
-    return {
-        path.rsplit("/", 1)[1]: canonical.encode(content) for path, content in stored_shares.read(vault, names).items()
-    }
+def _fetch(vault: Vault, object_paths: list[str]) -> dict[str, str]:
+    encoded = {}
+    for path, content in stored_shares.read(vault, object_paths).items():
+        digest = path.rsplit("/", 1)[1]
+        encoded[digest] = canonical.encode(content)
+    return encoded
 
 
 def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) -> dict[str, dict[str, list[str]]]:
     """Per key ID and agent ID the approvals, oldest first, in one bulk read."""
-    wanted = {
-        paths.approval(request_id, key_id, agent_id, number): (key_id, agent_id)
-        for key_id, ids in agents.items()
-        for agent_id in ids
-        for number in range(1, MOST_APPROVALS + 1)
-    }
-    content = vault.read(wanted)
+    ids_by_path = {}
+    for key_id, agent_ids in agents.items():
+        for agent_id in agent_ids:
+            for number in range(1, MOST_APPROVALS + 1):
+                ids_by_path[paths.approval(request_id, key_id, agent_id, number)] = (key_id, agent_id)
+    objects = vault.read(ids_by_path)
+
     approvals: dict[str, dict[str, list[str]]] = {}
-    for path, (key_id, agent_id) in wanted.items():
-        if path in content:
-            approvals.setdefault(key_id, {}).setdefault(agent_id, []).append(canonical.encode(content[path]))
+    for path, (key_id, agent_id) in ids_by_path.items():
+        if path in objects:
+            by_agent = approvals.setdefault(key_id, {})
+            by_agent.setdefault(agent_id, []).append(canonical.encode(objects[path]))
     return approvals
 
 
@@ -209,7 +255,8 @@ def create_approval(vault: Vault, request_id: str, key_id: str, agent_id: str, e
         FormatError: there is none left.
     """
     for number in range(1, MOST_APPROVALS + 1):
-        if vault.create({paths.approval(request_id, key_id, agent_id, number): envelope}):
+        created = vault.create({paths.approval(request_id, key_id, agent_id, number): envelope})
+        if created:
             return
     raise FormatError(
         f"the vault already has {MOST_APPROVALS} approvals by this agent for key {key_id[:16]}..., none of them valid; "

@@ -42,11 +42,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve a decision as one agent."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
     decision_id = check_id(task.params["decision_id"], "decision_id")
     with task.log.refusals_recorded("decide", []):
         task.require_own_machine("decision_approval")
-        return add_warnings(_approve(task, decision_id), remarks)
+        return add_warnings(_approve(task, decision_id), vault_warnings)
 
 
 class About:
@@ -57,8 +57,8 @@ class About:
         names: of all agents of these keys.
     """
 
-    def __init__(self, name: str) -> None:
-        self._name = name
+    def __init__(self, agent_name: str) -> None:
+        self._name = agent_name
         self.agents: dict[str, str] = {}
         self.names: set[str] = set()
         self._owners: Counter[str] = Counter()
@@ -71,28 +71,28 @@ class About:
         Raises:
             RecordMismatch: they are not as the decision says.
         """
-        sound, present = current_revisions.read_revisions(vault, [target.key_id for target in page])
-        for reasons in decisions.find_held(vault, present).values():
+        valid, current = current_revisions.read_revisions(vault, [target.key_id for target in page])
+        for reasons in decisions.find_held(vault, current).values():
             self._holds.update(set(reasons))
+
         for target in page:
-            if target.key_owner not in {revision.key_owner for revision in present[target.key_id]}:
+            recorded_owners = {revision.key_owner for revision in current[target.key_id]}
+            if target.key_owner not in recorded_owners:
                 raise RecordMismatch(
                     f"key {target.key_id} is not archived for {target.key_owner!r}, although the decision says so"
                 )
+
         if purpose in SHARE_PURPOSES:
-            self._former.update(_count_former(page, sound, present))
+            self._former.update(_count_former(page, valid, current))
         if purpose == RETIRE_REVISION:
-            self._former.update(_count_retiring(page, sound))
+            self._former.update(_count_retiring(page, valid))
         self._owners.update(target.key_owner for target in page)
-        self.names.update(agent.name for dummy, agent in _list_agents(present))
-        self.agents.update(
-            {
-                agent.agent_id: key_id_of_certificate(agent.signing_certificate)
-                for dummy, agent in _list_agents(present)
-                if agent.name == self._name
-            }
-        )
-        return present
+
+        for _key_id, agent in _list_agents(current):
+            self.names.add(agent.name)
+            if agent.name == self._name:
+                self.agents[agent.agent_id] = key_id_of_certificate(agent.signing_certificate)
+        return current
 
     def show(self) -> protocol.DecisionScope:
         """As the module returns it."""
@@ -110,37 +110,59 @@ class About:
 def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskResult:
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
-    about = About(task.params["agent"])
+
+    summary = About(task.params["agent"])
     covered_keys: list[protocol.CoveredKey] = []
-    unverified: set[str] = set()
+    unverified_ids: set[str] = set()
     for page in decisions.read_targets(task.vault, decision):
-        present = about.add(task.vault, page, decision.purpose)
-        covered_keys += [_describe_key(target, present[target.key_id][-1]) for target in page]
+        current = summary.add(task.vault, page, decision.purpose)
+        for target in page:
+            covered_keys.append(_describe_key(target, current[target.key_id][-1]))
         if decision.purpose in SHARE_PURPOSES:
-            _check_layers(task, present, {digest for target in page for digest in target.sealed_keys}, decision.purpose)
+            _check_layers(task, current, _collect_digests(page), decision.purpose)
         if decision.purpose == RETIRE_REVISION:
-            unverified |= _decrypt_new_shares(task, page)
-    require_agent(task.params["agent"], about.names)
-    for agent_id in unverified:
-        about.agents.pop(agent_id, None)
-    names = (paths.decision_approval(decision_id, agent_id, 1) for agent_id in about.agents)
-    approvals = {path.split("/")[3]: [canonical.encode(content)] for path, content in task.vault.read(names).items()}
-    relay = protocol.ApproveRequest(envelope=canonical.encode(envelope), agents=about.agents, approvals=approvals)
+            unverified_ids |= _decrypt_new_shares(task, page)
+    require_agent(task.params["agent"], summary.names)
+    for agent_id in unverified_ids:
+        summary.agents.pop(agent_id, None)
+
+    approvals = _read_first_approvals(task.vault, decision_id, summary.agents)
+    relay = protocol.ApproveRequest(envelope=canonical.encode(envelope), agents=summary.agents, approvals=approvals)
     reply = task.call(protocol.APPROVE, relay)
     if reply.relay["approvals"] and not task.check_mode:
+        # The event comes first: an interruption leaves one event too many, never an approval without its event.
         detail = f"decision {decision_id}, {decision.purpose}: agent {task.params['agent']}"
-        task.log.write("decide", "success", detail=detail)  # first, as with an approval
-        for agent_id, text in reply.relay["approvals"].items():
-            decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode(text))
+        task.log.write("decide", "success", detail=detail)
+        for agent_id, encoded_approval in reply.relay["approvals"].items():
+            decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode(encoded_approval))
+
     return {
         "changed": reply.changed,
         "decision_id": decision_id,
         "purpose": decision.purpose,
         "reason": decision.reason,
-        **about.show(),
+        **summary.show(),
         "covered_keys": covered_keys,
         "requester": describe_requester(decision.requester_certificate),
     }
+
+
+def _collect_digests(page: Iterable[Target]) -> set[str]:
+    """Return the digests of all shares and sealed keys that a decision lists for these target keys."""
+    digests: set[str] = set()
+    for target in page:
+        digests.update(target.sealed_keys)
+    return digests
+
+
+def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[str]) -> dict[str, list[str]]:
+    """Return the first stored approval of a decision under each of these agent IDs, in base64 and unverified."""
+    approval_paths = [paths.decision_approval(decision_id, agent_id, 1) for agent_id in agent_ids]
+    approvals = {}
+    for path, content in vault.read(approval_paths).items():
+        agent_id = path.split("/")[3]
+        approvals[agent_id] = [canonical.encode(content)]
+    return approvals
 
 
 def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
@@ -153,22 +175,24 @@ def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
     }
 
 
-def _count_former(page: Iterable[Target], sound: Sound, present: Sound) -> Counter[str]:
+def _count_former(page: Iterable[Target], valid: Sound, current: Sound) -> Counter[str]:
     """Of how many keys old shares go, by the name of the former agent whom they are for.
 
     Raises:
         RecordMismatch: the decision names what is no share of its key. Whoever approved it could not say what goes.
     """
-    former: Counter[str] = Counter()
+    key_counts: Counter[str] = Counter()
     for target in page:
-        names = _name_shares(sound[target.key_id])
-        named = set(target.sealed_keys)
-        if not named <= names.keys():
+        names_by_digest = _name_shares(valid[target.key_id])
+        listed_digests = set(target.sealed_keys)
+        if not listed_digests.issubset(names_by_digest):
             raise RecordMismatch(
                 f"key {target.key_id} does not have the shares that the decision lists; ask for a new decision"
             )
-        former.update({names[digest] for digest in named - _name_shares(present[target.key_id]).keys()})
-    return former
+        former_digests = listed_digests.difference(_name_shares(current[target.key_id]))
+        former_names = {names_by_digest[digest] for digest in former_digests}
+        key_counts.update(former_names)
+    return key_counts
 
 
 def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
@@ -177,17 +201,19 @@ def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
     Raises:
         RecordMismatch: the decision names something that is neither a sealed key nor a share of its key.
     """
-    retiring: Counter[str] = Counter()
+    key_counts: Counter[str] = Counter()
     for target in page:
         revisions = valid[target.key_id]
-        known = {*_name_shares(revisions), *(revision.sealed_key for revision in revisions)}
-        if not known.issuperset(target.sealed_keys):
+        known_digests = set(_name_shares(revisions))
+        known_digests.update(revision.sealed_key for revision in revisions)
+        if not known_digests.issuperset(target.sealed_keys):
             raise RecordMismatch(
                 f"key {target.key_id} does not have the revisions that the decision lists; ask for a new decision"
             )
-        old = [revision for revision in revisions if revision.sealed_key in target.sealed_keys]
-        retiring.update(set(_name_shares(old).values()))
-    return retiring
+        old_revisions = [revision for revision in revisions if revision.sealed_key in target.sealed_keys]
+        old_names = set(_name_shares(old_revisions).values())
+        key_counts.update(old_names)
+    return key_counts
 
 
 def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[Target]) -> set[str]:
@@ -201,18 +227,20 @@ def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[T
     """
     name = task.params["agent"]
     valid = records.read_valid(task.vault, [target.key_id for target in page])
-    wanted: Sound = {}
+    revisions_to_check: Sound = {}
     agent_ids = set()
     for target in page:
         for revision in valid[target.key_id]:
             agents = records.list_agents([revision])
-            own = {agent.agent_id for agent in agents if agent.name == name and agent.share in target.sealed_keys}
-            if own:
-                wanted.setdefault(target.key_id, []).append(revision)
-                agent_ids |= own
-    if not wanted:
+            own_ids = {agent.agent_id for agent in agents if agent.name == name and agent.share in target.sealed_keys}
+            if own_ids:
+                revisions_to_check.setdefault(target.key_id, []).append(revision)
+                agent_ids |= own_ids
+    if not revisions_to_check:
         return set()
-    reply = task.call(protocol.DECRYPT, SharesRequest(keys=vault_contents.read_for_agent(task.vault, wanted, name)))
+
+    relay = SharesRequest(keys=vault_contents.read_for_agent(task.vault, revisions_to_check, name))
+    reply = task.call(protocol.DECRYPT, relay)
     return agent_ids - {reply.relay["agent_id"]}
 
 
@@ -222,7 +250,10 @@ def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:
 
 
 def _check_layers(
-    task: ControllerTask[protocol.Options], present: Mapping[str, Iterable[Record]], going: Set[str], purpose: str
+    task: ControllerTask[protocol.Options],
+    current: Mapping[str, Iterable[Record]],
+    listed_digests: Set[str],
+    purpose: str,
 ) -> None:
     """See that the agent's machine takes the post-quantum layer off each of its shares that the decision names.
 
@@ -230,24 +261,36 @@ def _check_layers(
         HostFailed: it does not.
         ObjectNotFound: one of them is not in the vault with the layer.
     """
-    agents = list(_list_agents(present))
-    own = {agent.agent_id for dummy, agent in agents if agent.name == task.params["agent"]}
-    shares = {
-        paths.layered_share(agent.agent_id, agent.share): key_id
-        for key_id, agent in agents
-        if agent.agent_id in own and agent.share in going
-    }
-    layered = {path.rsplit("/", 1)[1]: canonical.encode(content) for path, content in task.vault.read(shares).items()}
-    missing = {key_id for path, key_id in shares.items() if path.rsplit("/", 1)[1] not in layered}
-    if purpose == "protect" and missing - destroyed_archives.find(task.vault, missing):
-        raise ObjectNotFound(
-            "a share whose post-quantum layer this agent must decrypt is missing from the vault; run the audit"
-        )
-    if layered:
-        task.call(protocol.CHECK, protocol.CheckRequest(shares=layered))
+    agents = list(_list_agents(current))
+    own_ids = {agent.agent_id for _key_id, agent in agents if agent.name == task.params["agent"]}
+    key_ids_by_path = {}
+    for key_id, agent in agents:
+        if agent.agent_id in own_ids and agent.share in listed_digests:
+            key_ids_by_path[paths.layered_share(agent.agent_id, agent.share)] = key_id
+
+    layered_shares = {}
+    for path, content in task.vault.read(key_ids_by_path).items():
+        digest = path.rsplit("/", 1)[1]
+        layered_shares[digest] = canonical.encode(content)
+
+    incomplete_keys = set()
+    for path, key_id in key_ids_by_path.items():
+        digest = path.rsplit("/", 1)[1]
+        if digest not in layered_shares:
+            incomplete_keys.add(key_id)
+    if purpose == "protect":
+        destroyed_keys = destroyed_archives.find(task.vault, incomplete_keys)
+        if incomplete_keys - destroyed_keys:
+            raise ObjectNotFound(
+                "a share whose post-quantum layer this agent must decrypt is missing from the vault; run the audit"
+            )
+
+    if layered_shares:
+        task.call(protocol.CHECK, protocol.CheckRequest(shares=layered_shares))
 
 
 def _list_agents(revisions: Mapping[str, Iterable[Record]]) -> Iterator[tuple[str, RecordedAgent]]:
     """Each agent with the key ID."""
     for key_id, series in revisions.items():
-        yield from ((key_id, agent) for revision in series for group in revision.groups for agent in group.agents)
+        for agent in records.list_agents(series):
+            yield key_id, agent

@@ -43,23 +43,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not any(target.sealed_keys for target in targets):
         raise OptionError(
             "purpose: no share of these keys can be destroyed yet; run the playbook protect first, which adds the "
-            "missing layers "
-            "(docs/reference/agents.md explains which shares are kept)"
+            "missing layers (docs/reference/agents.md explains which shares are kept)"
         )
+
     try:
         certificate = read_certificate(params["signing_certificate"], "signing_certificate", times.now())
-        expires = times.write_time(times.now() + times.parse_duration(params["expires_in"], "expires_in"))
+        lifetime = times.parse_duration(params["expires_in"], "expires_in")
+        expires = times.write_time(times.now() + lifetime)
         decision = decision_statement.make(purpose, targets, params["reason"], expires, certificate)
     except FormatError as error:
         raise OptionError(str(error)) from error
     signing_key = read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
     decision_id = decision.make_id()
     envelope = decision.sign(signing_key)
-    decision_statement.verify(envelope, decision_id)  # key and certificate belong together
+    decision_statement.verify(envelope, decision_id)  # fails unless the certificate belongs to the signing key
+
     if not task.check_mode:
+        event_keys = [(target.key_id, "asked for") for target in targets]
         detail = f"decision {decision_id}: {params['reason']}"
-        task.log.write(purpose, "success", [(target.key_id, "asked for") for target in targets], detail)
+        task.log.write(purpose, "success", event_keys, detail)
         decisions.create(task.vault, decision_id, envelope, targets)
+
     owners = sorted({target.key_owner for target in targets})
     return {
         "changed": True,
@@ -73,16 +77,20 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
     targets: list[Target] = []
-    shares = NamedShares(vault) if purpose == "protect" else None
+    share_finder = NamedShares(vault) if purpose == "protect" else None
     for start in range(0, len(key_ids), _KEYS):
-        sound, present = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
-        holds = decisions.read_holds(vault, present)
-        named = shares.find(sound, present) if shares else {}
-        for key_id, revisions in present.items():
+        valid, current = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
+        holds = decisions.read_holds(vault, current)
+        share_digests = share_finder.find(valid, current) if share_finder else {}
+
+        for key_id, revisions in current.items():
             if not revisions:
                 raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}")
-            going = named[key_id] if shares else tuple(sorted({revision.sealed_key for revision in revisions}))
-            targets.append(Target(key_id, revisions[-1].key_owner, going, len(holds[key_id])))
+            if share_finder:
+                digests = share_digests[key_id]
+            else:
+                digests = tuple(sorted({revision.sealed_key for revision in revisions}))
+            targets.append(Target(key_id, revisions[-1].key_owner, digests, len(holds[key_id])))
     return targets
 
 
@@ -92,32 +100,41 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     Raises:
         OptionError: it cannot be about a key that was named.
     """
-    named = task.params["keys"]
+    listed_ids = task.params["keys"]
     owner = task.params["key_owner"]
-    if task.params["purpose"] == "protect" and not named and not owner:
+    if task.params["purpose"] == "protect" and not listed_ids and not owner:
         return _list_open(task.vault), []
-    key_ids = sorted(key_history.choose_keys(task.vault, named, owner))
+
+    key_ids = sorted(key_history.choose_keys(task.vault, listed_ids, owner))
     reasons = _find_reasons_against(task, key_ids)
-    if not named:
-        written_off = write_offs.read(task.vault, records.read_valid(task.vault, key_ids))
-        reasons.update(dict.fromkeys(written_off, "written off, so no quorum can decide about it"))
+    if not listed_ids:
+        for key_id in write_offs.read(task.vault, records.read_valid(task.vault, key_ids)):
+            reasons[key_id] = "written off, so no quorum can decide about it"
+
     chosen = [key_id for key_id in key_ids if key_id not in reasons]
     left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]
-    if left_out and (named or not chosen):
+    if not left_out:
+        return chosen, []
+    if listed_ids or not chosen:
         text = f"keys: the decision cannot include {len(left_out)} of these keys: {', '.join(left_out[:5])}"
         raise OptionError(f"{text}. Leave them out, or release their holds first")
-    return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"] if left_out else []
+    return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"]
 
 
 def _find_reasons_against(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
     """Why some of the keys can neither be destroyed, nor their holds be lifted."""
+    purpose = task.params["purpose"]
     held = decisions.find_held(task.vault, key_ids)
-    if task.params["purpose"] == "lift_hold":
+    if purpose == "lift_hold":
         return {key_id: "there is no hold on it" for key_id in key_ids if key_id not in held}
-    gone = dict.fromkeys(sorted(destroyed_archives.find(task.vault, key_ids)), "already destroyed")
-    if task.params["purpose"] == "protect":  # the archive stays, so it may be held
-        return gone
-    return {**{key_id: f"held: {'; '.join(reasons)}" for key_id, reasons in held.items()}, **gone}
+
+    reasons = {}
+    if purpose != "protect":  # protect keeps the archived key, so a hold does not prevent it
+        for key_id, hold_reasons in held.items():
+            reasons[key_id] = f"held: {'; '.join(hold_reasons)}"
+    for key_id in sorted(destroyed_archives.find(task.vault, key_ids)):
+        reasons[key_id] = "already destroyed"
+    return reasons
 
 
 def _list_open(vault: Vault) -> list[str]:
@@ -128,13 +145,16 @@ def _list_open(vault: Vault) -> list[str]:
         ObjectNotFound: there is none that opens so.
     """
     coverage = layer_coverage.Coverage(vault)
-    shares = NamedShares(vault)
-    lying_open: set[str] = set()
-    more: set[str] = set()
-    for every, present in current_revisions.walk_present(vault):
-        sound = {key_id: every[key_id] for key_id in present}
-        lying_open.update(coverage.find_open(sound))
-        more.update(key_id for key_id, going in shares.find(sound, present).items() if going)
-    if not lying_open:
+    share_finder = NamedShares(vault)
+    unprotected: set[str] = set()
+    with_obsolete_shares: set[str] = set()
+    for all_valid, current in current_revisions.walk_present(vault):
+        valid = {key_id: all_valid[key_id] for key_id in current}
+        unprotected.update(coverage.find_open(valid))
+        for key_id, share_digests in share_finder.find(valid, current).items():
+            if share_digests:
+                with_obsolete_shares.add(key_id)
+
+    if not unprotected:
         raise ObjectNotFound("purpose: every key is already protected")
-    return sorted(lying_open | more)
+    return sorted(unprotected | with_obsolete_shares)

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id as id_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -35,8 +35,8 @@ _Lifts = Mapping[str, Sequence[bytes]]
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Sign, as one agent, that a key's freezes no longer hold."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
-    return add_warnings(_lift(task), remarks)
+    vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
+    return add_warnings(_lift(task), vault_warnings)
 
 
 def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -44,55 +44,68 @@ def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
     with task.log.refusals_recorded("lift", [key_id]):
         task.require_own_machine("freeze_lift")
-        contents = freezes.read_contents(task.vault, [key_id])[key_id]
-        if not contents:
+        stored_freezes = freezes.read_contents(task.vault, [key_id])[key_id]
+        if not stored_freezes:
             raise ObjectNotFound(
                 f"key {key_id} is not frozen in this vault{suggest_stored(task.vault, 'records/', key_id)}"
             )
         revisions = records.walk(task.vault, [key_id])[key_id]
-        sound = records.list_valid(revisions)
-        require_agent(task.params["agent"], {agent.name for agent in records.list_agents(sound)})
-        lifts = _read_lifts(task.vault, key_id, freeze_id, sound)
+        valid = records.list_valid(revisions)
+        require_agent(task.params["agent"], {agent.name for agent in records.list_agents(valid)})
+
+        approvals = _read_lifts(task.vault, key_id, freeze_id, valid)
         head = event_log.read_head(task.vault)
         relay: protocol.LiftRequest = {
-            "freezes": [canonical.encode(freeze) for freeze in contents],
-            "records": [canonical.encode(record.dump(revision)) for revision in sound],
-            "lifts": {agent_id: [canonical.encode(lift) for lift in signed] for agent_id, signed in lifts.items()},
+            "freezes": [canonical.encode(freeze) for freeze in stored_freezes],
+            "records": [canonical.encode(record.dump(revision)) for revision in valid],
+            "lifts": _encode_approvals(approvals),
             "head": {"number": head.number, "digest": head.digest},
         }
         reply = task.call(protocol.LIFT, relay)
+
     if not task.check_mode and reply.relay["lifts"]:
         # The event comes first, as with an approval.
         detail = f"freezes {freeze_id}: {task.params['reason']}"
         task.log.write("lift", "success", [(key_id, f"agent {task.params['agent']}")], detail)
         _create(task.vault, key_id, freeze_id, reply.relay["lifts"])
-        lifts = _read_lifts(task.vault, key_id, freeze_id, sound)
-        contents = freezes.read_contents(task.vault, [key_id])[key_id]  # another freeze may have come meanwhile
-    is_same = id_of(key_id, contents) == freeze_id
-    superseded = current_revisions.find_superseded(task.vault, {key_id: sound})[key_id]
-    poll = lift_statement.make_poll(key_id, freeze_id, lifts)
-    lifted_for = freezes.find_lifted_revisions(sound, poll, superseded) if is_same else frozenset()
-    signers = _list_signers(sound, poll)
-    rows: list[protocol.LiftRow] = reply.raw["results"]
-    results: list[protocol.Row] = [{**row, "lifted_for": sorted(lifted_for), "signed_by": signers} for row in rows]
-    return add_warnings({**reply.raw, "results": results}, describe_problems([revisions]))
+        approvals = _read_lifts(task.vault, key_id, freeze_id, valid)
+        stored_freezes = freezes.read_contents(task.vault, [key_id])[key_id]  # a freeze may have been added meanwhile
+
+    current_freeze_id = freeze_format.freeze_id(key_id, stored_freezes)
+    superseded = current_revisions.find_superseded(task.vault, {key_id: valid})[key_id]
+    poll = lift_statement.make_poll(key_id, freeze_id, approvals)
+    unfrozen: frozenset[int] = frozenset()
+    if current_freeze_id == freeze_id:
+        unfrozen = freezes.find_lifted_revisions(valid, poll, superseded)
+
+    signers = _list_signers(valid, poll)
+    host_rows: list[protocol.LiftRow] = reply.raw["results"]
+    rows: list[protocol.Row] = [{**row, "lifted_for": sorted(unfrozen), "signed_by": signers} for row in host_rows]
+    return add_warnings({**reply.raw, "results": rows}, describe_problems([revisions]))
 
 
-def _read_lifts(vault: Vault, key_id: str, freeze_id: str, sound: Sequence[Record]) -> _Lifts:
-    return freezes.read_lifts(vault, {key_id: freeze_id}, {key_id: freezes.agents_of(sound)})[key_id]
+def _read_lifts(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _Lifts:
+    agent_ids = freezes.agents_of(valid)
+    return freezes.read_lifts(vault, {key_id: freeze_id}, {key_id: agent_ids})[key_id]
 
 
-def _list_signers(sound: Sequence[Record], poll: Poll) -> list[protocol.GroupSigners]:
-    return [
-        {
-            "record": revision.number,
-            "group": group.name,
-            "threshold": group.threshold,
-            "agents": [agent.name for agent in count_votes(group, poll).votes],
-        }
-        for revision in sound
-        for group in revision.groups
-    ]
+def _encode_approvals(approvals: _Lifts) -> dict[str, list[str]]:
+    """Return each agent's signed approvals in base64."""
+    encoded = {}
+    for agent_id, envelopes in approvals.items():
+        encoded[agent_id] = [canonical.encode(envelope) for envelope in envelopes]
+    return encoded
+
+
+def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSigners]:
+    signers: list[protocol.GroupSigners] = []
+    for revision in valid:
+        for group in revision.groups:
+            names = [agent.name for agent in count_votes(group, poll).votes]
+            signers.append(
+                {"record": revision.number, "group": group.name, "threshold": group.threshold, "agents": names}
+            )
+    return signers
 
 
 def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]) -> None:
@@ -102,9 +115,9 @@ def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]
         VaultForbidden: when it is for none of them.
     """
     refusals: list[VaultForbidden] = []
-    for agent_id, text in signed.items():
+    for agent_id, encoded_approval in signed.items():
         try:
-            _create_lift(vault, key_id, freeze_id, agent_id, canonical.decode(text))
+            _create_lift(vault, key_id, freeze_id, agent_id, canonical.decode(encoded_approval))
         except VaultForbidden as error:
             refusals.append(error)
     if len(refusals) == len(signed):
@@ -113,7 +126,8 @@ def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]
 
 def _create_lift(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
     for number in range(1, freezes.MOST_LIFTS + 1):
-        if vault.create({paths.lift(key_id, freeze_id, agent_id, number): envelope}):
+        created = vault.create({paths.lift(key_id, freeze_id, agent_id, number): envelope})
+        if created:
             return
     raise ApprovalMismatch(
         f"the vault already has {freezes.MOST_LIFTS} unfreeze approvals under this agent's name, none of them valid; "

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     approving_agents,
     layered_approvals,
+    request_files,
     stored_requests,
     vault_contents,
 )
@@ -45,6 +46,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted 
 
 #: The options of either module that recovers keys.
 _OptionsT = TypeVar("_OptionsT", protocol.Options, data_recovery.Options)
+#: The members of a ``UsedKeyRow``, which name the quorum that released a key.
+_QUORUM_MEMBERS = ("key_id", "record", "group", "agents", "agent_ids")
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -52,25 +55,33 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     request_id = check_id(task.params["request_id"], "request_id")
     items = _make_items(task, request_id)
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
-    task, unread = take_approval_files(task, request_id)
-    with task.log.refusals_recorded("recover", key_ids), naming_damaged(unread):
+    task, file_problems = take_approval_files(task, request_id)
+
+    event_keys: list[tuple[str, str]] = []
+    with task.log.refusals_recorded("recover", key_ids), naming_damaged(file_problems):
         head = event_log.read_head(task.vault)
-        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
-        keys = remove_layers(task, known.keys)
+        contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
+        keys = remove_layers(task, contents.keys)
         relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys)
         reply = task.call(protocol.RECOVER, relay, keys=items)
-        back = [] if task.check_mode else _list_event_keys(reply.results, reply.relay["unclosed"], known)
-    if back:
-        task.log.write("recover", "success", back, f"request {request_id}")
+        if not task.check_mode:
+            event_keys = _list_event_keys(reply.results, reply.relay["unclosed"], contents)
+    if event_keys:
+        task.log.write("recover", "success", event_keys, f"request {request_id}")
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call(CLOSE, None, keys=items)
-    former = approving_agents.warn_of_former(task.vault, reply.results, known)
-    former += [
-        f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
-        for key_id in sorted(bans.find(task.vault, key_ids))
-    ]
-    result = add_warnings(reply.raw, [*former, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
-    with naming_damaged(unread):
+
+    warnings = approving_agents.warn_of_former(task.vault, reply.results, contents)
+    for key_id in sorted(bans.find(task.vault, key_ids)):
+        warnings.append(
+            f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
+        )
+    warnings += contents.problems
+    warnings += file_problems
+    warnings += known_heads.list_warnings(task.vault)
+    result = add_warnings(reply.raw, warnings)
+
+    with naming_damaged(file_problems):
         _require_all_back(task, reply.results, result)
     return result
 
@@ -82,37 +93,40 @@ def take_approval_files(
 
     The task that is returned has a vault with them, in check mode, too.
     """
-    folder = task.params["agent_files"]
-    if not folder:
+    directory = task.params["agent_files"]
+    if not directory:
         return task, []
-    # Not at the top: most agents reach the vault.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import request_files
 
-    files, problems = request_files.read_folder(task.vault, request_id, folder)
+    files, problems = request_files.read_folder(task.vault, request_id, directory)
     predicted: dict[str, bytes] = {}
     for name, approvals in files.items():
-        new = request_files.find_new(task.vault, request_id, approvals)
+        new_approvals = request_files.find_new(task.vault, request_id, approvals)
         if task.check_mode:
-            predicted.update(request_files.predict(task.vault, request_id, new))
-        elif new:
-            # The event comes first, as for an agent who writes into the vault.
-            keys = [(key_id, f"agent {agent_id}") for key_id, agent_id in new]
-            task.log.write("approve", "success", keys, f"request {request_id}, by the file {name}")
-            for (key_id, agent_id), envelopes in new.items():
+            predicted.update(request_files.predict(task.vault, request_id, new_approvals))
+        elif new_approvals:
+            # The event comes first, as it does for an agent who writes to the vault.
+            event_keys = [(key_id, f"agent {agent_id}") for key_id, agent_id in new_approvals]
+            task.log.write("approve", "success", event_keys, f"request {request_id}, by the file {name}")
+            for (key_id, agent_id), envelopes in new_approvals.items():
                 for envelope in envelopes:
                     vault_contents.create_approval(task.vault, request_id, key_id, agent_id, envelope)
-    return replace(task, vault=PredictedVault(task.vault, predicted)) if predicted else task, problems
+
+    if predicted:
+        task = replace(task, vault=PredictedVault(task.vault, predicted))
+    return task, problems
 
 
 def remove_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
     """Remove the post-quantum layer of approvals with the key that the host has kept (layered_approvals.py)."""
     if not layered_approvals.has_layers(keys):
         return keys
+
     secret = os.urandom(32)
     reply = task.call(LAYER_KEY, LayerKeyRequest(secret=canonical.encode(secret)))
-    sealed = canonical.decode(reply.relay["post_quantum_key"])
-    # Without a key the host has no such request, and says so at the next call.
-    return layered_approvals.take_off(keys, sealed, secret) if sealed else keys
+    encrypted_key = canonical.decode(reply.relay["post_quantum_key"])
+    if not encrypted_key:
+        return keys  # the host has no such recovery request, and reports that in the next call
+    return layered_approvals.take_off(keys, encrypted_key, secret)
 
 
 @contextlib.contextmanager
@@ -138,15 +152,18 @@ def _make_items(task: ControllerTask[protocol.Options], request_id: str) -> list
         raise OptionError("keys: is missing; list the keys and their paths, or set into to a directory for all of them")
     if into is None:
         return items
+
     with task.log.refusals_recorded("recover", []):
-        requested = stored_requests.read_verified(task.vault, request_id).key_ids
-    folder = posixpath.normpath(into["folder"])
-    named = {item["key_id"] for item in items}
-    return items + [
-        protocol.KeyItem(
+        requested_ids = stored_requests.read_verified(task.vault, request_id).key_ids
+    directory = posixpath.normpath(into["folder"])
+    listed_ids = {item["key_id"] for item in items}
+    for key_id in requested_ids:
+        if key_id in listed_ids:
+            continue
+        default_item = protocol.KeyItem(
             key_id=key_id,
-            key=f"{folder}/{key_id}.key",
-            certificates_path=f"{folder}/{key_id}.pem",
+            key=f"{directory}/{key_id}.key",
+            certificates_path=f"{directory}/{key_id}.pem",
             certificate=None,
             passphrase=into["passphrase"],
             mode=into["mode"],
@@ -155,25 +172,27 @@ def _make_items(task: ControllerTask[protocol.Options], request_id: str) -> list
             pin=None,
             extractable=False,
         )
-        for key_id in requested
-        if key_id not in named
-    ]
+        items.append(default_item)
+    return items
 
 
 def _list_event_keys(
-    rows: Sequence[protocol.Row], unclosed: Sequence[str], known: VaultContents
+    rows: Sequence[protocol.Row], unclosed: Sequence[str], contents: VaultContents
 ) -> list[tuple[str, str]]:
     """The pairs of the event: each key that is back and not yet noted as such, and who opened it.
 
     Raises:
         FormatError: the host says what cannot be.
     """
-    approving_agents.require_among(unclosed, known.keys)
-    opened = [row for row in rows if row.get("key_id") in unclosed and row.get("group")]
-    members = ("key_id", "record", "group", "agents", "agent_ids")
-    claims = [{name: value for name, value in row.items() if name in members} for row in opened]
-    agents = dict(approving_agents.list_event_keys(claims, known))
-    return [(key_id, agents.get(key_id, "back since an earlier run")) for key_id in dict.fromkeys(unclosed)]
+    approving_agents.require_among(unclosed, contents.keys)
+    claims = []
+    for row in rows:
+        if row.get("key_id") in unclosed and row.get("group"):
+            claims.append({name: value for name, value in row.items() if name in _QUORUM_MEMBERS})
+    agents_by_key = dict(approving_agents.list_event_keys(claims, contents))
+
+    unique_ids = dict.fromkeys(unclosed)
+    return [(key_id, agents_by_key.get(key_id, "back since an earlier run")) for key_id in unique_ids]
 
 
 def _require_all_back(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], result: TaskResult) -> None:
@@ -185,8 +204,10 @@ def _require_all_back(task: ControllerTask[protocol.Options], rows: Sequence[pro
         if refusal:
             key_ids.append(row["key_id"])
             refusals.append(refusal)
-    if refusals:
-        reasons = "; ".join(str(refusal["message"]) for refusal in refusals)
-        message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
-        with task.log.refusals_recorded("recover", key_ids):
-            raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})
+    if not refusals:
+        return
+
+    reasons = "; ".join(str(refusal["message"]) for refusal in refusals)
+    message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
+    with task.log.refusals_recorded("recover", key_ids):
+        raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})

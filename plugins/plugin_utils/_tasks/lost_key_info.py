@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading as readable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
@@ -34,60 +34,86 @@ _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of lost_key_info."""
-    wanted = task.params["places"]
-    secrets = {places.normalize(item["key"]): item for item in task.params["keys"]}
-    expected, named, reply = _look(task, secrets)  # 1, 2
-    seen = {place: _name_state(expected.get(places.normalize(place)), row) for place, row in zip(named, reply.results)}
-    settled = {places.normalize(place) for place, state in seen.items() if state not in ("lost", "unreadable")}
-    history = _read_history(task.vault, task.host, settled) if wanted is not None and settled else {}  # 3
-    results: list[protocol.KeyState] = []
-    for place, row in zip(named, reply.results):
-        earlier = history.get(places.normalize(place), [])
-        key_id = expected.get(places.normalize(place)) or next(iter(earlier), None)
-        results.append(
+    has_requested_locations = task.params["places"] is not None
+    items_by_location = {places.normalize(item["key"]): item for item in task.params["keys"]}
+    expected, locations, reply = _look(task, items_by_location)  # 1, 2
+
+    not_lost = set()
+    for location, row in zip(locations, reply.results):
+        normalized = places.normalize(location)
+        if _name_state(expected.get(normalized), row) not in ("lost", "unreadable"):
+            not_lost.add(normalized)
+    history: dict[str, list[str]] = {}
+    if has_requested_locations and not_lost:
+        history = _read_history(task.vault, task.host, not_lost)  # 3
+
+    states: list[protocol.KeyState] = []
+    for location, row in zip(locations, reply.results):
+        normalized = places.normalize(location)
+        archived_ids = history.get(normalized, [])
+        key_id = expected.get(normalized) or None
+        if key_id is None and archived_ids:
+            key_id = archived_ids[0]
+        states.append(
             {
-                "key": place,
+                "key": location,
                 "state": _name_state(key_id, row),
                 "problem": row["problem"],
                 "key_id": key_id,
-                "named": wanted is not None or places.normalize(place) in secrets,
-                "earlier": [archived for archived in earlier if archived != key_id],
+                "named": has_requested_locations or normalized in items_by_location,
+                "earlier": [archived_id for archived_id in archived_ids if archived_id != key_id],
             }
         )
-    known = records.walk(task.vault, {row["key_id"] for row in results if row["key_id"]})
-    described: list[protocol.Row] = []
-    for result in results:
-        series = known.get(result["key_id"], ()) if result["key_id"] else ()
-        description: protocol.KeyDescription = {**result, **_describe(series, result["key_id"])}
-        described.append({**description, "text": _write_text(description, task.host, expected)})
-    unknown = _describe_unknown(task) if wanted is None and not expected else None
-    return {**reply.raw, "results": described, "open_requests": reply.relay["requests"], "unknown_host": unknown}
+    rows = _build_rows(task, states, expected)
+
+    unknown_host = None
+    if not has_requested_locations and not expected:
+        unknown_host = _describe_unknown(task)
+    return {**reply.raw, "results": rows, "open_requests": reply.relay["requests"], "unknown_host": unknown_host}
+
+
+def _build_rows(
+    task: ControllerTask[protocol.Options], states: list[protocol.KeyState], expected: places.Expected
+) -> list[protocol.Row]:
+    """Return each key location's state with the facts from its key's archive records and a text for the operator."""
+    revisions_by_key = records.walk(task.vault, {state["key_id"] for state in states if state["key_id"]})
+    rows: list[protocol.Row] = []
+    for state in states:
+        key_id = state["key_id"]
+        revisions = revisions_by_key.get(key_id, ()) if key_id else ()
+        description: protocol.KeyDescription = {**state, **_describe(revisions, key_id)}
+        rows.append({**description, "text": _write_text(description, task.host, expected)})
+    return rows
 
 
 def _look(
-    task: ControllerTask[protocol.Options], secrets: Mapping[str, protocol.KeyItem]
+    task: ControllerTask[protocol.Options], items_by_location: Mapping[str, protocol.KeyItem]
 ) -> tuple[places.Expected, list[str], _Reply]:
     """What belongs on the host, the key references that it has inspected, and its reply."""
-    wanted = task.params["places"]
-    declared = list(dict.fromkeys(secrets if wanted is None else wanted))
+    requested = task.params["places"]
+    candidates = items_by_location if requested is None else requested
+    declared = list(dict.fromkeys(candidates))  # without duplicates
     expected = _find_expected(task, declared)
-    unknown = [key for key in declared if places.normalize(key) not in expected]
+    unknown = [location for location in declared if places.normalize(location) not in expected]
 
-    def call(keys: list[str]) -> _Reply:
+    def inspect_locations(key_locations: list[str]) -> _Reply:
         without_secrets = protocol.KeyItem(key="", passphrase=None, pin=None)
-        items: list[protocol.KeyItem] = [
-            {**secrets.get(places.normalize(key), without_secrets), "key": key} for key in keys
-        ]
+        items: list[protocol.KeyItem] = []
+        for location in key_locations:
+            item = items_by_location.get(places.normalize(location), without_secrets)
+            items.append({**item, "key": location})
         return task.call(protocol.INSPECT, unknown, keys=items)
 
-    named = list(expected) if wanted is None else declared
-    reply = call(named)
+    locations = list(expected) if requested is None else declared
+    reply = inspect_locations(locations)
+
     claimed = lost_keys.read_receipted(reply)
-    receipted = _accept_receipted(task, {key: claimed[key] for key in unknown if key in claimed})
-    if receipted and wanted is None:
-        named = [*named, *receipted]
-        reply = call(named)
-    return {**expected, **receipted}, named, reply
+    claimed_unknown = {location: claimed[location] for location in unknown if location in claimed}
+    from_receipts = _accept_receipted(task, claimed_unknown)
+    if from_receipts and requested is None:
+        locations = [*locations, *from_receipts]
+        reply = inspect_locations(locations)
+    return {**expected, **from_receipts}, locations, reply
 
 
 def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
@@ -97,52 +123,62 @@ def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
         return "lost"
     if row["problem"] or not row["key_id"]:
         return "unreadable"
-    return "sound" if row["key_id"] == key_id else "other"
+    if row["key_id"] != key_id:
+        return "other"
+    return "sound"
 
 
-def _read_history(vault: Vault, host: str, wanted: set[str]) -> dict[str, list[str]]:
+def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, list[str]]:
     """By place, the keys that the host archived from there, the latest first."""
-    archived: dict[str, dict[str, str]] = {}
+    times_by_location: dict[str, dict[str, str]] = {}
     for revision in records.walk_all(vault):
-        if revision.host == host and places.normalize(revision.place) in wanted:
-            archived.setdefault(places.normalize(revision.place), {})[revision.key_id] = revision.created
-    return {place: sorted(keys, key=keys.__getitem__, reverse=True) for place, keys in archived.items()}
+        if revision.host != host:
+            continue
+        location = places.normalize(revision.place)
+        if location in locations:
+            times_by_location.setdefault(location, {})[revision.key_id] = revision.created
+
+    history = {}
+    for location, time_by_key_id in times_by_location.items():
+        history[location] = sorted(time_by_key_id, key=time_by_key_id.__getitem__, reverse=True)
+    return history
 
 
 def _write_text(row: protocol.KeyDescription, host: str, expected: places.Expected) -> str:
     """What there is to know before somebody asks for the key, and what is in the way."""
     if row["state"] == "unknown":
-        nearest = suggest(row["key"], expected)
+        suggestion = suggest(row["key"], expected)
         return (
-            f"{row['key']}: the vault has no key that {host} archived from this location{nearest}; see key_archive_info"
+            f"{row['key']}: the vault has no key that {host} archived from this location{suggestion}; see "
+            "key_archive_info"
         )
     if row["first_archived"] is None:
         return f"{row['key']}: key {row['key_id']} was archived, but this vault has no record of it; check keyops_vault"
-    certified = "".join(
-        f", certificate {certificate['subject']} until {certificate['not_after']}"
-        for certificate in row["certificates"][:1]
-    )
+
     archived = f"archived {row['first_archived']}"
     if row["last_archived"] != row["first_archived"]:
         archived += f" (latest revision {row['last_archived']})"
-    key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified or ', no certificate'}"
-    ways = {
+    certified = ", no certificate"
+    if row["certificates"]:
+        newest = row["certificates"][0]
+        certified = f", certificate {newest['subject']} until {newest['not_after']}"
+    key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified}"
+
+    texts_by_state = {
         "lost": f"is lost. The vault has {key}",
         "sound": f"is already present and intact: {key}",
         "other": f"holds a different key, which is never overwritten; move it away to recover the archived key: {key}",
         "unreadable": f"cannot be read ({row['problem']}); move it away to recover the archived key: {key}",
     }
-    earlier = (
-        f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
-        if row["earlier"]
-        else ""
-    )
-    return f"{row['key']} {ways[row['state']]}{earlier}"
+    text = f"{row['key']} {texts_by_state[row['state']]}"
+    if row["earlier"]:
+        text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
+    return text
 
 
-def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:
-    sound = records.list_valid(series)
-    if not sound or key_id is None:
+def _describe(revisions: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:
+    valid = records.list_valid(revisions)
+    if not valid or key_id is None:
         return {
             "key_owner": None,
             "usage": None,
@@ -151,17 +187,19 @@ def _describe(series: Iterable[records.RevisionOrProblem], key_id: str | None) -
             "last_archived": None,
             "certificates": [],
         }
-    last = sound[-1]
+
+    certificates = []
+    for der in archived_certificates.list_of_key(valid, key_id):
+        certificate = certificate_reading.read_tolerantly(der, "")
+        certificates.append(describe.describe_subject_and_end(certificate))
+    latest = valid[-1]
     return {
-        "key_owner": last.key_owner,
-        "usage": last.usage,
-        "algorithm": last.algorithm,
-        "first_archived": sound[0].created,
-        "last_archived": last.created,
-        "certificates": [
-            describe.describe_subject_and_end(readable.read_tolerantly(der, ""))
-            for der in archived_certificates.list_of_key(sound, key_id)
-        ],
+        "key_owner": latest.key_owner,
+        "usage": latest.usage,
+        "algorithm": latest.algorithm,
+        "first_archived": valid[0].created,
+        "last_archived": latest.created,
+        "certificates": certificates,
     }
 
 
@@ -172,56 +210,84 @@ def _find_expected(task: ControllerTask[protocol.Options], declared: Collection[
         ObjectNotFound: the vault does not know ``former_host``.
         OptionError: several former hosts match the key owner.
     """
-    own = places.find_expected(task.vault, task.host)
-    former = task.params["former_host"]
+    current = places.find_expected(task.vault, task.host)
+    former_host = task.params["former_host"]
+    if not former_host:
+        if not current and task.params["key_owner"]:
+            return _find_by_owner(task, declared)
+        return current
+
+    former = places.find_expected(task.vault, former_host)
     if not former:
-        return own or (_find_by_owner(task, declared) if task.params["key_owner"] else {})
-    earlier = places.find_expected(task.vault, former)
-    if not earlier and former not in (known := _read_owners(task.vault)):
-        raise ObjectNotFound(f"former_host: the vault has no key archived from {former!r}{suggest(former, known)}")
-    moved = set(own.values())
-    return {**{place: key_id for place, key_id in earlier.items() if key_id not in moved}, **own}
+        known_hosts = _read_owners(task.vault)
+        if former_host not in known_hosts:
+            suggestion = suggest(former_host, known_hosts)
+            raise ObjectNotFound(f"former_host: the vault has no key archived from {former_host!r}{suggestion}")
+
+    current_ids = set(current.values())
+    inherited = {location: key_id for location, key_id in former.items() if key_id not in current_ids}
+    return {**inherited, **current}
 
 
 def _accept_receipted(task: ControllerTask[protocol.Options], receipted: Mapping[str, str]) -> places.Expected:
     """What the receipts expect, except for keys of other hosts in the inventory."""
-    archived = records.read_valid(task.vault, receipted.values())
-    others = set(task.hosts) - {task.host}
-    return {
-        places.normalize(key): key_id
-        for key, key_id in receipted.items()
-        if others.isdisjoint(revision.host for revision in archived[key_id])
-    }
+    revisions_by_key = records.read_valid(task.vault, receipted.values())
+    other_hosts = set(task.hosts) - {task.host}
+    accepted = {}
+    for location, key_id in receipted.items():
+        archiving_hosts = {revision.host for revision in revisions_by_key[key_id]}
+        if other_hosts.isdisjoint(archiving_hosts):
+            accepted[places.normalize(location)] = key_id
+    return accepted
 
 
 def _describe_unknown(task: ControllerTask[protocol.Options]) -> str | None:
     """A message if the vault has no record from the task's host, or None."""
-    known = _read_owners(task.vault)
-    if task.host in known:
+    owners_by_host = _read_owners(task.vault)
+    if task.host in owners_by_host:
         return None
-    owner, owners = task.params["key_owner"], {owner for names in known.values() for owner in names}
-    mistyped = f" or for the owner {owner!r}{suggest(owner, owners)}" if owner not in {None, task.host, *owners} else ""
-    nearest = suggest(task.host, known) or suggest(task.host.partition(".")[0], known)
+
+    known_owners: set[str] = set()
+    for owners in owners_by_host.values():
+        known_owners.update(owners)
+    owner = task.params["key_owner"]
+    owner_hint = ""
+    if owner is not None and owner != task.host and owner not in known_owners:
+        owner_hint = f" or for the owner {owner!r}{suggest(owner, known_owners)}"
+
+    host_hint = suggest(task.host, owners_by_host)
+    if not host_hint:
+        short_name = task.host.partition(".")[0]
+        host_hint = suggest(short_name, owners_by_host)
     return (
-        f"The vault has no key archived from {task.host!r}{nearest}{mistyped}. If the host was renamed, add "
+        f"The vault has no key archived from {task.host!r}{host_hint}{owner_hint}. If the host was renamed, add "
         "-e keyops_former_host=NAME; otherwise check keyops_vault. For signing keys, run provision."
     )
 
 
 def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
     owner = task.params["key_owner"]
-    known = _read_owners(task.vault)
-    if task.host in known:
+    owners_by_host = _read_owners(task.vault)
+    if task.host in owners_by_host:
         return {}
-    gone = [host for host, owners in known.items() if owner in owners and host not in task.hosts]
-    expected = {host: places.find_expected(task.vault, host) for host in gone}
-    matching = sorted(host for host in gone if any(places.normalize(key) in expected[host] for key in declared))
+
+    expected_by_host = {}
+    for host, owners in owners_by_host.items():
+        if owner not in owners or host in task.hosts:
+            continue
+        expected = places.find_expected(task.vault, host)
+        if any(places.normalize(location) in expected for location in declared):
+            expected_by_host[host] = expected
+
+    matching = sorted(expected_by_host)
+    if not matching:
+        return {}
     if len(matching) > 1:
         raise OptionError(
             f"former_host: keys of {owner!r} were archived from several hosts ({', '.join(matching[:10])}); name the "
             f"one that {task.host} replaces, with -e keyops_former_host=NAME"
         )
-    return expected[matching[0]] if matching else {}
+    return expected_by_host[matching[0]]
 
 
 def _read_owners(vault: Vault) -> dict[str, set[str]]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -30,44 +30,53 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Give one agent's approval."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
-    return add_warnings(_approve(task), remarks)
+    vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
+    return add_warnings(_approve(task), vault_warnings)
 
 
 def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
     request_id = check_id(task.params["request_id"], "request_id")
+    agent_name = task.params["agent"]
     with task.log.refusals_recorded("approve", []):
         task.require_own_machine("recovery_approval")
         envelope = stored_requests.read(task.vault, request_id)
         key_ids = stored_requests.read_key_ids(envelope, request_id)
+
     with task.log.refusals_recorded("approve", key_ids):
         head = event_log.read_head(task.vault)
-        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=task.params["agent"], envelope=envelope)
+        contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=agent_name, envelope=envelope)
         relay: protocol.ApproveRequest = {
             "envelope": canonical.encode(envelope),
             "head": {"number": head.number, "digest": head.digest},
-            "keys": known.keys,
+            "keys": contents.keys,
         }
-        reply = _call(task, relay, known)
+        reply = _call(task, relay, contents)
+
     if not task.check_mode and reply.relay["approvals"]:
-        # The event comes first, as in recovery_request.py.
-        keys = [(key_id, f"agent {task.params['agent']}") for key_id in reply.relay["approvals"]]
-        task.log.write("approve", "success", keys, f"request {request_id}")
+        # The event comes first: an interruption leaves one event too many, never an approval without its event.
+        event_keys = [(key_id, f"agent {agent_name}") for key_id in reply.relay["approvals"]]
+        task.log.write("approve", "success", event_keys, f"request {request_id}")
         for key_id, approval in reply.relay["approvals"].items():
-            envelope = canonical.decode(approval["envelope"])
-            create_approval(task.vault, request_id, key_id, approval["agent_id"], envelope)
-    return add_warnings(reply.raw, [*known.problems, *alarms.list_warnings(alarms.read(task.vault, key_ids))])
+            signed_approval = canonical.decode(approval["envelope"])
+            create_approval(task.vault, request_id, key_id, approval["agent_id"], signed_approval)
+
+    alarm_warnings = alarms.list_warnings(alarms.read(task.vault, key_ids))
+    return add_warnings(reply.raw, [*contents.problems, *alarm_warnings])
 
 
 def _call(
-    task: ControllerTask[protocol.Options], relay: protocol.ApproveRequest, known: vault_contents.VaultContents
+    task: ControllerTask[protocol.Options], relay: protocol.ApproveRequest, contents: vault_contents.VaultContents
 ) -> HostReply[protocol.ApproveReply, protocol.Row]:
     """Approve; if no record has an agent of this name, the error gets the nearest one."""
     try:
         return task.call(protocol.APPROVE, relay)
     except HostFailed as error:
-        valid = [each for series in known.revisions.values() for each in series if isinstance(each, Record)]
-        names = {agent.name for agent in records.list_agents(valid)}
-        if error.result.get("error_class") != AgentUnknown.__name__ or task.params["agent"] in names:
+        recorded_names = set()
+        for series in contents.revisions.values():
+            for agent in records.list_agents(records.list_valid(series)):
+                recorded_names.add(agent.name)
+
+        agent_name = task.params["agent"]
+        if error.result.get("error_class") != AgentUnknown.__name__ or agent_name in recorded_names:
             raise
-        raise HostFailed({**error.result, "msg": f"{error}{suggest(task.params['agent'], names)}"}) from None
+        raise HostFailed({**error.result, "msg": f"{error}{suggest(agent_name, recorded_names)}"}) from None

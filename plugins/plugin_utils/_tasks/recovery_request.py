@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
     layered_approvals,
+    request_files,
     stored_requests,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import (
@@ -68,48 +69,59 @@ class ArchivedKeys:
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Make a recovery request on the owner's host and put it into the vault."""
     items = task.params["keys"]
-    known = None
+    archived = None
     warnings: list[str] = []
     if items is None:
         with task.log.refusals_recorded("request", []):
-            history = key_history.read(task.vault, task.params["key_owner"])
-            known = _read(task.vault, history.revisions, history.revisions)
-            key_ids, warnings = choose_keys(
-                task.params["key_owner"], history, known.frozen, _find_destroyed(task.vault, history.revisions)
-            )
-            written_off = write_offs.read(
-                task.vault, {key_id: records.list_valid(history.revisions[key_id]) for key_id in key_ids}
-            )
-            # If all are written off, the requester knows of agents that the operator did not.
-            if len(written_off) < len(key_ids):
-                key_ids = [key_id for key_id in key_ids if key_id not in written_off]
-                warnings += [
-                    f"key {key_id} is written off ({reason}), and is requested only by its key ID"
-                    for key_id, reason in written_off.items()
-                ]
+            archived, key_ids, warnings = _select_owner_keys(task.vault, task.params["key_owner"])
         items = [protocol.KeyItem(key_id=key_id, key=None, pin=None) for key_id in key_ids]
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
     if not key_ids:
         raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
+
     with task.log.refusals_recorded("request", key_ids):
-        state = host_states.require_in_service(task.vault, task.host)
-        known = known or _read(task.vault, key_ids, records.walk(task.vault, key_ids))
-        records.require_known(
-            task.vault, {key_id: known.revisions[key_id] for key_id in key_ids if key_id not in known.frozen}, "keys"
-        )
-        require_archived(key_ids, task.params["key_owner"], known)
+        host_state = host_states.require_in_service(task.vault, task.host)
+        if archived is None:
+            archived = _read(task.vault, key_ids, records.walk(task.vault, key_ids))
+        unfrozen = {key_id: archived.revisions[key_id] for key_id in key_ids if key_id not in archived.frozen}
+        records.require_known(task.vault, unfrozen, "keys")
+        require_archived(key_ids, task.params["key_owner"], archived)
         destroyed_archives.refuse(_find_destroyed(task.vault, key_ids))
-        layer_key, without_layer = layered_approvals.make_key(task.vault, known.revisions)
-        relay = protocol.CreateRequest(host=task.host, post_quantum_key=layer_key)
+
+        post_quantum_pair, layer_warnings = layered_approvals.make_key(task.vault, archived.revisions)
+        relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair)
         reply = task.call(protocol.CREATE, relay, keys=items)
+
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
-    problems = describe_problems(known.revisions[key_id] for key_id in key_ids)
-    result = {**reply.raw, "warnings": [*reply.warnings, *without_layer, *warnings, *problems]}
+    warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
+    result = {**reply.raw, "warnings": [*reply.warnings, *layer_warnings, *warnings]}
     if task.check_mode or not reply.relay:
         return result
-    stored_requests.require_standing(task.vault, canonical.decode(reply.relay["envelope"]), state)
+
+    stored_requests.require_standing(task.vault, canonical.decode(reply.relay["envelope"]), host_state)
     return _write(task, key_ids, reply.relay["envelope"], result)
+
+
+def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list[str], list[str]]:
+    """Select the keys to request when the task names only their owner.
+
+    Returns:
+        What the vault stores about the owner's keys, the IDs of those to request, and a warning for each other key.
+    """
+    history = key_history.read(vault, key_owner)
+    archived = _read(vault, history.revisions, history.revisions)
+    destroyed = _find_destroyed(vault, history.revisions)
+    key_ids, warnings = choose_keys(key_owner, history, archived.frozen, destroyed)
+
+    valid = {key_id: records.list_valid(history.revisions[key_id]) for key_id in key_ids}
+    written_off = write_offs.read(vault, valid)
+    # If all keys are written off, request them anyway: the requester may know of agents that the operator did not.
+    if len(written_off) < len(key_ids):
+        key_ids = [key_id for key_id in key_ids if key_id not in written_off]
+        for key_id, reason in written_off.items():
+            warnings.append(f"key {key_id} is written off ({reason}), and is requested only by its key ID")
+    return archived, key_ids, warnings
 
 
 def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
@@ -119,9 +131,12 @@ def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 
 
 def _read(vault: Vault, key_ids: Iterable[str], revisions: Walked) -> ArchivedKeys:
-    frozen = freezes.find_frozen(vault, key_ids, revisions)
-    reasons = {key_id: explain_freeze(freeze) for key_id, freeze in frozen.items()}
-    return ArchivedKeys(revisions, {key_id: reason for key_id, reason in reasons.items() if reason})
+    reasons = {}
+    for key_id, freeze in freezes.find_frozen(vault, key_ids, revisions).items():
+        reason = explain_freeze(freeze)
+        if reason:
+            reasons[key_id] = reason
+    return ArchivedKeys(revisions, reasons)
 
 
 def choose_keys(
@@ -135,20 +150,25 @@ def choose_keys(
     """
     if not history.revisions:
         raise ObjectNotFound(history.explain_unknown(key_owner))
-    left_out = [f"key {key_id} is frozen and was not requested: {frozen[key_id]}" for key_id in sorted(frozen)]
-    left_out += [f"key {key_id} was destroyed by a decision of its agents" for key_id in sorted(destroyed)]
-    named = history.unknown[:_MOST_UNKNOWN]
-    more = len(history.unknown) - _MOST_UNKNOWN
-    left_out += [f"key {key_id} has no valid record, so its owner is unknown" for key_id in named]
-    if more > 0:
-        left_out.append(f"{more} more keys have no valid record; see key_archive_info")
+
+    warnings = []
+    for key_id in sorted(frozen):
+        warnings.append(f"key {key_id} is frozen and was not requested: {frozen[key_id]}")
+    for key_id in sorted(destroyed):
+        warnings.append(f"key {key_id} was destroyed by a decision of its agents")
+    for key_id in history.unknown[:_MOST_UNKNOWN]:
+        warnings.append(f"key {key_id} has no valid record, so its owner is unknown")
+    unlisted_count = len(history.unknown) - _MOST_UNKNOWN
+    if unlisted_count > 0:
+        warnings.append(f"{unlisted_count} more keys have no valid record; see key_archive_info")
+
     chosen = [key_id for key_id in history.revisions if key_id not in frozen and key_id not in destroyed]
     if not chosen:
-        raise FrozenRefused("; ".join(left_out))
-    return chosen, left_out
+        raise FrozenRefused("; ".join(warnings))
+    return chosen, warnings
 
 
-def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys) -> None:
+def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedKeys) -> None:
     """Raise unless each key has a record of this owner, and none is frozen.
 
     Raises:
@@ -156,10 +176,11 @@ def require_archived(key_ids: Iterable[str], key_owner: str, known: ArchivedKeys
     """
     key_ids = list(key_ids)
     for key_id in key_ids:
-        if key_id in known.frozen:
-            raise FrozenRefused(f"key {key_id} is frozen: {known.frozen[key_id]}. Request the other keys without it")
+        if key_id in archived.frozen:
+            raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}. Request the other keys without it")
+
     for key_id in key_ids:
-        owners = owners_of(known.revisions[key_id])
+        owners = owners_of(archived.revisions[key_id])
         if not owners:
             raise ObjectNotFound(f"the vault has no record of key {key_id}: look it up with key_archive_info")
         if key_owner not in owners:
@@ -175,15 +196,15 @@ def _write(task: ControllerTask[protocol.Options], key_ids: list[str], envelope:
     path = paths.request(request_id)
     # Checked on every run: a kill may have come between the host's half and this one.
     if not task.vault.exists([path]):
-        # The event comes first: a kill in between leaves one event too many, never a request without its event.
+        # The event comes first: an interruption leaves one event too many, never a request without its event.
+        event_keys = [(key_id, "") for key_id in key_ids]
         detail = f"request {request_id}: {task.params['reason']}"
-        task.log.write("request", "success", [(key_id, "") for key_id in key_ids], detail, new_keys=True)
+        task.log.write("request", "success", event_keys, detail, new_keys=True)
         task.vault.create({path: canonical.decode(envelope)})
         result = {**result, "changed": True}
-    folder = task.params["agent_files"]
-    if not folder:
-        return result
-    # Not at the top: most agents reach the vault.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import request_files
 
-    return {**result, **request_files.write_requests(task.vault, request_id, key_ids, folder)}
+    directory = task.params["agent_files"]
+    if not directory:
+        return result
+    agent_files = request_files.write_requests(task.vault, request_id, key_ids, directory)
+    return {**result, **agent_files}
