@@ -2,14 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys that go back into tokens: the places of key_recovery.py that are on tokens, and the one-time keys in them.
+"""Recover keys into PKCS#11 tokens for key_recovery.py, and remove the recovery request's ephemeral key from them.
 
-- A key from a token is unwrapped in the token, with the one-time key that the token made for the request. A key that
-  was archived from a file is wrapped here, to the same one-time key, and goes the same way in.
-- It is first unwrapped as an object of the session, and must answer a fresh challenge to the public key that was asked
-  for: only then it is the right key. The token's own object is made after all keys of the task have shown that.
-- It comes back sensitive and, unless asked otherwise, not extractable, under the label that it is given or had.
-- What a token was killed over while it wrote the key is not the key: it is never worked with, and goes when the key is
+- A key that was archived from a token is unwrapped inside the target token, with the ephemeral key that this token
+  generated for the recovery request. A key that was archived from a file is wrapped here to the same ephemeral key, and
+  is then unwrapped in the same way.
+- Each key is first unwrapped as a session object, and must answer a fresh challenge to the requested public key. Only
+  that proves that it is the right key. Persistent objects are created after all keys of the task have been tested.
+- A recovered key is sensitive and, unless requested otherwise, not extractable. It gets the given label, or else the
+  one that it had.
+- An object that an interrupted write left behind is not the key. It is never used, and is removed when the key is
   written again.
 """
 
@@ -74,7 +76,7 @@ except ImportError as error:
 
 @dataclass(frozen=True)
 class _Place:
-    """One item: where its key goes."""
+    """An item of ``keys``, with the URI and the token that its key is recovered to."""
 
     item: KeyItem = field(repr=False)
     uri: TokenUri
@@ -83,7 +85,7 @@ class _Place:
 
 @dataclass(frozen=True)
 class _Ready:
-    """A key that has shown in the session that it is the right one."""
+    """A wrapped key that has passed the challenge as a session object, and can be written to its token."""
 
     envelope: Envelope = field(repr=False)
     session_key: Any = field(repr=False)
@@ -91,7 +93,7 @@ class _Ready:
 
 
 class TokenPlaces:
-    """The items of ``keys`` that are on tokens, until the tokens are closed."""
+    """The items of ``keys`` that are recovered into tokens. It is usable until the tokens are closed."""
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
         self._tokens = tokens
@@ -109,12 +111,12 @@ class TokenPlaces:
         self.warnings: list[str] = []
 
     def has_key(self, key_id: str) -> bool:
-        """Whether the token has the key, under the label that is asked for.
+        """Return whether the target token already has the key, under the requested label.
 
         Raises:
-            KeyExists: it has another key of this label, or this key under another label.
-            HalvesDiffer: what looks like this key has only its public half.
-            KeyUnreadable: somebody else's object with this public half is not whole.
+            KeyExists: The token has another key with this label, or this key under another label.
+            HalvesDiffer: An object has this public key, but not the matching private key.
+            KeyUnreadable: An object with this public key is incomplete, and this collection did not write it.
         """
         target = self._places[key_id]
         matching = [key for key in _list_private_keys(target, key_id) if key.key_id == key_id]
@@ -133,11 +135,11 @@ class TokenPlaces:
         return True
 
     def prove(self, key_id: str, request: RecoveryRequest, wrapped: Wrapped, record: Record) -> None:
-        """Unwrap a key from a token, for a trial, and see that it is the right one.
+        """Verify a key that was archived from a token by unwrapping it as a session object, and keep it for ``write``.
 
         Raises:
-            OpenError: no agent's session key unwraps it.
-            WrongKeyRecovered: it is another key.
+            OpenError: No agent's session key unwraps the key.
+            WrongKeyRecovered: The unwrapped key is not the requested one.
         """
         target = self._places[key_id]
         new_key = self._make_trial_key(key_id, record)
@@ -157,10 +159,12 @@ class TokenPlaces:
         raise OpenError(f"the key cannot be unwrapped in the token {target.token.facts.label!r}: {'; '.join(problems)}")
 
     def take_in(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
-        """The same for a key that was archived from a file: its plaintext is in this process, as the file's was.
+        """Wrap a key that was archived from a file, verify it as a session object, and keep it for ``write``.
+
+        The key's plaintext is in this process, as it was when the file was read.
 
         Raises:
-            OpenError: the token unwraps it in no way that is known here.
+            OpenError: The token accepts none of the supported wrapping mechanisms.
         """
         target = self._places[key_id]
         new_key = self._make_trial_key(key_id, record)
@@ -185,10 +189,10 @@ class TokenPlaces:
         )
 
     def write(self, key_id: str) -> None:
-        """Make the token's own object of a key that has shown that it is the right one.
+        """Create the persistent token objects of a key that has been verified as a session object.
 
         Raises:
-            TokenError: the token refuses, or made it otherwise; nothing is left of it.
+            TokenError: The token refuses the key, or created it with other attributes. No object remains.
         """
         target = self._places[key_id]
         verified = self._ready[key_id]
@@ -216,12 +220,15 @@ class TokenPlaces:
         )
 
     def remove_one_time_keys(self, token_key: bytes | None) -> None:
-        """Remove the request's one-time key, and those of requests whose time is over."""
+        """Remove the ephemeral key with the public key ``token_key``, and those of expired recovery requests."""
         for token in self._tokens.all:
             unwrapping.remove_one_time_keys(token.objects, times.now(), token_key)
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
-        """With its label. Only here, when the revision has shown that it is true: a forged one names what it likes."""
+        """Return the key's attributes with its final label: the requested one, or else the archived one.
+
+        Call this only after the revision has yielded the right key, because a forged revision can name any label.
+        """
         target = self._places[key_id]
         label = target.uri.label or _read_archived_label(record)
         if label is None:
@@ -232,6 +239,7 @@ class TokenPlaces:
         return replace(new_key, label=label)
 
     def _make_trial_key(self, key_id: str, record: Record) -> NewKey:
+        """Return the attributes with which the key is unwrapped, with a provisional label."""
         target = self._places[key_id]
         algorithm = identity.algorithm_of(record.public_key)
         if not algorithm.startswith(("rsa-", "ec-p")):
@@ -243,6 +251,7 @@ class TokenPlaces:
         return NewKey(record.usage, algorithm, record.public_key, key_id[:16], object_id, extractable)
 
     def _require_free(self, target: _Place, key_id: str, label: str) -> None:
+        """Raise KeyExists if the token has a private key with this label, or gets one in this task."""
         used_labels = {key.label for key in _list_private_keys(target, key_id)}
         for other_id, verified in self._ready.items():
             if self._places[other_id].token is target.token:
@@ -256,20 +265,23 @@ class TokenPlaces:
 
 @contextmanager
 def opened(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenPlaces]:
-    """The items of ``keys`` that are on tokens, with their tokens open.
+    """Log in to the tokens that these items of ``keys`` are recovered into, for the duration of the block.
 
     Args:
-        lock_in: the state folder, when keys will be written.
+        lock_in: The state directory, which holds the tokens' locks; None if no key will be written.
 
     Raises:
-        OptionError, KeyReferenceError, TokenError, WrongPin: naming the item.
+        OptionError, KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
     """
     with OpenTokens([ask_for(item) for item in items], lock_in) as tokens:
         yield TokenPlaces(items, tokens)
 
 
 def ask_for(item: TokenItem) -> Asked:
-    """An item on a token; without a label it is looked for by its key ID."""
+    """Return the URI and PIN with which an item's token is opened.
+
+    The URI may lack a label, because the key is looked up by its key ID.
+    """
     uri = uris.parse(item["key"])
     lacks_token = uri.token is None and uri.serial is None
     if uri.label is not None or uri.module_path is None or lacks_token:
@@ -280,6 +292,7 @@ def ask_for(item: TokenItem) -> Asked:
 
 
 def _make_object_id(target: _Place, key_id: str) -> bytes:
+    """Return the recovered key's CKA_ID: the one in the URI, or else the first 20 bytes of the key ID."""
     return target.uri.object_id or bytes.fromhex(key_id)[:20]
 
 
@@ -290,19 +303,20 @@ def _list_private_keys(target: _Place, key_id: str) -> list[TokenObject]:
 
 
 def _is_part(item: TokenObject, target: _Place, key_id: str) -> bool:
-    """Whether it is what an ended run left of this key's private half: without numbers, and with the ID that it gets.
+    """Return whether an interrupted write of this private key left the object: it has its CKA_ID, but no key material.
 
-    Somebody else's unfinished object stays, and so does everything that could be a key.
+    Another program's unfinished object does not match, and neither does any object that could be a key.
     """
     return leftovers.is_part(item) and item.object_id == _make_object_id(target, key_id).hex()
 
 
 def _make_name(item: TokenItem) -> str:
+    """Return the item's URI and abbreviated key ID, which identify it in messages."""
     return f"{item['key']} ({item['key_id'][:16]}...)"
 
 
 def _read_archived_label(record: Record) -> str | None:
-    """The label under which the key was archived. Only the record says it, so it is no more than a name."""
+    """Return the token label under which the key was archived, if any. Nothing but the record vouches for it."""
     try:
         if not reference.is_token(record.place):
             return None
@@ -312,6 +326,7 @@ def _read_archived_label(record: Record) -> str | None:
 
 
 def _try(envelope: Envelope, session_key: Any, new_key: NewKey, key_id: str) -> None:
+    """Unwrap the key as a session object, check that it matches its public key, and destroy the object."""
     trial = unwrapping.unwrap_for_a_trial(session_key, envelope, new_key)
     try:
         _require_answer(trial, new_key.public_key, key_id)
@@ -320,7 +335,7 @@ def _try(envelope: Envelope, session_key: Any, new_key: NewKey, key_id: str) -> 
 
 
 def _require_answer(key: TokenObject, public_key: bytes, key_id: str) -> None:
-    """Raise WrongKeyRecovered unless the key decrypts, or agrees on, what was made for its public key just now."""
+    """Raise WrongKeyRecovered unless the key answers a fresh decryption or agreement challenge to ``public_key``."""
     try:
         challenge, expected = possession.make_challenge(public_key, key_id)
         answer = possession.answer_challenge(card.make_usable(key), key_id, challenge)

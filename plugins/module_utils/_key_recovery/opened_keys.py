@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys of an open request: which they are, where they go, and how they are opened in memory.
+"""Check the keys and targets of a pending recovery request, and recover the keys in memory.
 
-They are for what puts them back (key_recovery.py) and what decrypts with them (recovery_case.py).
+key_recovery.py writes the recovered keys, and recovery_case.py decrypts data with them. Nothing is written here.
 
-Nothing is written here. What the controller relays is not believed: the quorum's signatures, shares and the key ID
-decide (_statements/quorum.py), and a key comes out only for the request that this host made, within its time.
+What the controller relays is not trusted: the quorum's signatures, the shares and the key ID decide
+(_statements/quorum.py). A key is recovered only for a recovery request that this host created and that has not expired.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ except ImportError as error:
 
 
 def load_open(state_dir: str, request_id: str, key_ids: list[str]) -> open_requests.OpenRequest:
-    """This host's own copy of the request, whose ID is the one asked for, within its time and for these keys.
+    """Return this host's own copy of a recovery request, which must be unexpired and include these keys.
 
     Raises:
-        StateError: this host has no such open request.
-        RequestExpired: its time is over.
-        RequestMismatch: it does not ask for all of the keys.
+        StateError: This host has no pending recovery request with this ID.
+        RequestExpired: The recovery request has expired.
+        RequestMismatch: The recovery request does not include all of the keys.
     """
     pending = open_requests.load(state_dir, request_id)
     requests.require_open(pending.request, times.now())
@@ -61,7 +61,10 @@ def load_open(state_dir: str, request_id: str, key_ids: list[str]) -> open_reque
 
 
 def hand_out_layer_key(state_dir: str, request_id: str, relay: LayerKeyRequest) -> FlowResult[LayerKeyReply, None]:
-    """The request's ML-KEM key, for the controller: it takes the layer off what the agents have released."""
+    """Return a recovery request's ML-KEM private key to the controller, encrypted with the controller's secret.
+
+    The controller needs the key to remove the post-quantum layer from the shares that the agents have released.
+    """
     pending = open_requests.find(state_dir, request_id)
     if pending is None or not pending.post_quantum_key:
         return FlowResult(False, [], relay=LayerKeyReply(post_quantum_key=""))
@@ -78,14 +81,14 @@ def open_key(
     relay: KeysRequest,
     prove: Callable[[approved_keys.Wrapped, record.Record], None] | None = None,
 ) -> approved_keys.Opened:
-    """One key of the request, opened with the shares of a quorum and proven to be the one that was asked for.
+    """Decrypt one requested key with the shares of a quorum, and verify that it has the requested key ID.
 
     Args:
-        prove: of ``approved_keys.Case``, for a key that goes into a token.
+        prove: For a key that is recovered into a token, the function that verifies it there (``approved_keys.Case``).
 
     Raises:
-        FrozenRefused: the key is frozen.
-        QuorumNotReached, ShareMismatch, WrongKeyRecovered: as ``approved_keys.open_with_quorum``.
+        FrozenRefused: The key is frozen.
+        QuorumNotReached, ShareMismatch, WrongKeyRecovered: See ``approved_keys.open_with_quorum``.
     """
     relayed = relay["keys"][key_id]
     ephemeral_key = _read_one_time_key(pending)
@@ -118,9 +121,10 @@ def _decode_values(encoded: dict[str, str]) -> dict[str, bytes]:
 
 
 def require_agreed(pending: open_requests.OpenRequest | None, params: key_recovery.Options) -> None:
-    """Raise RequestMismatch where the keys are not those of the request: before a library is loaded or a key opened.
+    """Raise RequestMismatch if the task's keys differ from those of the recovery request.
 
-    A token must be one that the request names. With ``into``, every key that it asks for must have been brought.
+    Each target token must be the one that the request names. With ``into``, the task must list every requested key.
+    Call this before a PKCS#11 library is loaded or a key is decrypted.
     """
     if pending is None:
         return
@@ -138,7 +142,10 @@ def require_agreed(pending: open_requests.OpenRequest | None, params: key_recove
 
 
 def require_places(pending: open_requests.OpenRequest, items: list[key_recovery.KeyItem]) -> None:
-    """Raise RequestMismatch for a place that the agents did not see."""
+    """Raise RequestMismatch if an item's key location is not the one that the agents saw in the recovery request.
+
+    If the request names no location for a key, any file is allowed, but no token.
+    """
     for item in items:
         requested = pending.request.place_of(item["key_id"])
         location = item["key"]
@@ -150,7 +157,7 @@ def require_places(pending: open_requests.OpenRequest, items: list[key_recovery.
 
 
 def list_unclosed(state_dir: str, request_id: str, recovered_ids: set[str]) -> list[str]:
-    """Those of the keys that are back which the open request does not note as such."""
+    """Return the IDs of the recovered keys that the pending recovery request does not record as recovered yet."""
     pending = open_requests.find(state_dir, request_id)
     if pending is None:
         return []
@@ -159,6 +166,7 @@ def list_unclosed(state_dir: str, request_id: str, recovered_ids: set[str]) -> l
 
 
 def _read_one_time_key(pending: open_requests.OpenRequest) -> object:
+    """Return the recovery request's ephemeral private key as a key object of cryptography."""
     try:
         return serialization.load_der_private_key(pending.one_time_key, None)
     except (ValueError, TypeError) as error:
@@ -168,7 +176,7 @@ def _read_one_time_key(pending: open_requests.OpenRequest) -> object:
 
 
 def parse_records(texts: list[str], key_id: str) -> list[record.Record]:
-    """The sound revisions; the others cannot be used, and key_archive_info reports them."""
+    """Parse a key's base64-encoded archive records, and skip the invalid ones; key_archive_info reports those."""
     parsed = []
     for text in texts:
         with contextlib.suppress(FormatError):

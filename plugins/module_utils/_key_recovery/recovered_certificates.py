@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificates of recovered keys, in files beside each key.
+"""Write the certificates of recovered keys to files.
 
-- ``certificates_path`` gets all certificates that the records have, newest first. The file keeps those that it has. One
-  that holds anything else than certificates of its key is refused before anything is written.
-- ``certificate`` is the file that services read: it gets the newest certificate, unless the file exists. If it is
-  the key's own file, key_recovery.py writes both at once.
+- ``certificates_path`` gets all certificates in the key's archive records, newest first, and keeps those that it
+  already has. If it contains anything but certificates of its key, it is refused before anything is written.
+- ``certificate`` is the file that services read. It gets the newest certificate, unless it exists. If it is the key's
+  own file, key_recovery.py writes key and certificate at once.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import IntoOption, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 
-#: Everybody may read certificates. An existing file keeps its own mode.
+#: Certificates are world-readable. An existing file keeps its own mode.
 _MODE = 0o644
 
 
 @dataclass(frozen=True)
 class Certificates:
-    """The certificates of one key, and their files.
+    """The certificates of one key, and the files to write.
 
     Attributes:
-        known: DER of those that the records have, newest first.
-        files: to be written, each with what is at its place, or None.
+        known: The DER certificates in the key's archive records, newest first.
+        files: Each file to write, with the existing file that it replaces, or None.
     """
 
     known: tuple[bytes, ...] = field(default=(), repr=False)
@@ -44,15 +44,15 @@ class Certificates:
 
     @property
     def digests(self) -> list[str]:
-        """SHA-256 of each, newest first."""
+        """The SHA-256 digest of each archived certificate, newest first."""
         return [canonical.hash_bytes(certificate) for certificate in self.known]
 
 
 def find_missing_folder(into: IntoOption | None) -> str:
-    """The folder that ``into`` names, when it has to be made; otherwise an empty text.
+    """Return the target directory of the option ``into`` if it must be created, or else an empty string.
 
     Raises:
-        OptionError: when it is no absolute path.
+        OptionError: The path is not absolute.
     """
     if into is None:
         return ""
@@ -63,7 +63,11 @@ def find_missing_folder(into: IntoOption | None) -> str:
 
 
 def check_target(path: str, options: KeyItem, new_directory: str) -> None:
-    """Raise FileError unless the file can be created; of a folder that is still to be made, only the owner counts."""
+    """Raise FileError unless the file can be created with the item's owner and group.
+
+    Args:
+        new_directory: A directory that will be created later. For a file in it, only the ownership is checked.
+    """
     if new_directory and os.path.dirname(path) == new_directory:
         user_id, group_id = file_owners.find_owner_ids(options["owner"], options["group"])
         file_owners.check_may_give(user_id, group_id)
@@ -74,15 +78,16 @@ def check_target(path: str, options: KeyItem, new_directory: str) -> None:
 def gather(
     items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str
 ) -> dict[str, Certificates]:
-    """By key ID, what there is and what is to be written.
+    """Return each key's archived certificates and the certificate files to write, by key ID.
 
     Args:
-        items: of ``keys``.
-        records: by key ID, the revisions that parse.
+        items: The items of ``keys``.
+        records: The valid revisions, by key ID.
+        new_directory: A directory that will be created later, or an empty string.
 
     Raises:
-        OptionError: a file is named that two keys would share, or a path that is not absolute.
-        FileError: one cannot be written, or holds something else.
+        OptionError: A file is named twice, or a path is not absolute.
+        FileError: A file cannot be written, or contains something other than its key's certificates.
     """
     items = [_drop_bundled_certificate(item) for item in items]
     _require_distinct_files(items)
@@ -122,6 +127,7 @@ def _find_paths(item: KeyItem) -> dict[str, str]:
 
 
 def _gather_for_key(item: KeyItem, records: Sequence[Record], new_directory: str) -> Certificates:
+    """Return one key's archived certificates, and the certificate files that must be created or extended."""
     archived = archived_certificates.list_of_key(records, item["key_id"])
     for option, path in _find_paths(item).items():
         if not os.path.isabs(path):
@@ -148,6 +154,7 @@ def _make_file(
     existing_file: safe_files.ExistingFile | None,
     new_directory: str,
 ) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
+    """Check that ``path`` can be written, and return the PEM file to write there with the file that it replaces."""
     check_target(path, item, new_directory)
     protection = choose_next_protection(existing_file, None, item["owner"], item["group"], new_mode=_MODE, widest=0o777)
     new_file = safe_files.NewFile(path, archived_certificates.as_pem(certificates), **protection, inherits=True)
@@ -155,6 +162,7 @@ def _make_file(
 
 
 def _read(existing_file: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
+    """Return the DER certificates in an existing file; raise FileError if it contains anything but this key's."""
     if existing_file is None:
         return ()
     try:
@@ -164,7 +172,7 @@ def _read(existing_file: safe_files.ExistingFile | None, key_id: str) -> tuple[b
 
 
 def diff(certificates: Mapping[str, Certificates]) -> list[Diff]:
-    """Per file that is written, whose certificates it gets."""
+    """Return an Ansible diff for each certificate file to write, which names the key that the file belongs to."""
     diffs: list[Diff] = []
     for key_id, key_certificates in certificates.items():
         for new_file, existing_file in key_certificates.files:
@@ -180,7 +188,7 @@ def diff(certificates: Mapping[str, Certificates]) -> list[Diff]:
 
 
 def write(certificates: Mapping[str, Certificates]) -> None:
-    """Write what is to be written, each file whole and at once."""
+    """Write the planned certificate files, each atomically."""
     new_files = []
     existing_files = []
     for key_certificates in certificates.values():

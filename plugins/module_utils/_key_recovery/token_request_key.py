@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The second one-time key of a request whose keys go into a token: made by that token, for unwrapping only.
+"""Generate a recovery request's second ephemeral key, in the token that the keys are recovered into.
 
-One token for one request: its one-time key must be able to unwrap all of them. Nothing attests that the key is in a
-token: agents who want to be sure ask the owner's host out of band (docs/threat-model.md).
+That key can only unwrap. A recovery request has a single target token, because one ephemeral key must unwrap all of its
+keys. Nothing attests that the key is in a token: agents who need certainty check the owner's host out of band
+(docs/threat-model.md).
 """
 
 from __future__ import annotations
@@ -22,20 +23,23 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ob
 
 
 class RequestToken:
-    """The one token that keys go to."""
+    """The token that the keys of a recovery request are recovered into."""
 
     def __init__(self, token: OpenToken) -> None:
         self._token = token
 
     def has(self, public_key: bytes) -> bool:
-        """Whether the token still has the one-time key of an earlier run's request."""
+        """Return whether the token still has the ephemeral key that an earlier run generated for a recovery request."""
         return any(item.kind == "private_key" and item.public_key == public_key for item in self._token.objects)
 
     def make(self, nonce: str, expires: str) -> tuple[bytes, str]:
-        """The one-time key: DER SubjectPublicKeyInfo, and the OAEP hash that the token can do.
+        """Remove the ephemeral keys of expired recovery requests from the token, and generate a new one.
+
+        Returns:
+            The DER SubjectPublicKeyInfo of the new key, and the OAEP hash that the token supports.
 
         Raises:
-            TokenError: the token cannot take keys in.
+            TokenError: The token cannot unwrap keys.
         """
         unwrapping.remove_one_time_keys(self._token.objects, times.now())
         return unwrapping.make_one_time_key(self._token.session, nonce, expires)
@@ -43,14 +47,15 @@ class RequestToken:
 
 @contextmanager
 def opened(items: list[TokenItem], lock_in: str | None) -> Iterator[RequestToken]:
-    """The token of the items of ``keys`` that go into one.
+    """Log in to the one token that these items of ``keys`` are recovered into, for the duration of the block.
 
     Args:
-        lock_in: the state folder, when the one-time key will be made.
+        lock_in: The state directory, which holds the token's lock; None if no ephemeral key will be generated.
 
     Raises:
-        OptionError: they go into several tokens, or there is no PIN.
-        KeyReferenceError, TokenError, WrongPin: naming the item.
+        OptionError: The items name several tokens, or there is no PIN.
+        NotWrappable: The token is a smart card.
+        KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
     """
     with OpenTokens([ask_for(item) for item in items], lock_in) as tokens:
         if len(tokens.all) != 1:

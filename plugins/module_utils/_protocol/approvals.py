@@ -64,7 +64,7 @@ class TokenItem(TypedDict):
 
 
 class KeyLocation(TypedDict):
-    """Where a key was archived from."""
+    """The host and the key location (``place``) that a key was archived from."""
 
     host: str
     place: str

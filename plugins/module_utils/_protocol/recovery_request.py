@@ -35,7 +35,7 @@ class Options(StateDirOptions):
 
 
 class PostQuantumKeyPair(TypedDict):
-    """A one-time ML-KEM key that the controller generated, in base64."""
+    """An ephemeral ML-KEM key pair that the controller generated, in base64."""
 
     private: str
     public: str

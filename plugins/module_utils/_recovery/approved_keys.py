@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Opening on the owner's host: m approvals of different agents of one group give the key back.
+"""Recover a key on its owner's host from the approvals of m different agents of one recovery group.
 
-Every approval is verified with the signing certificate that the *record* names, for this request, this key and this
-agent; every share against the record's digests. A bad approval or share is named and does not count. What was opened
-is compared with the key ID, which nobody can forge: a false record or a false sealed key can waste time and gives no
-wrong key.
+Every approval is verified with the signing certificate that the *record* names, for this recovery request, this key and
+this agent. Every share is verified against the record's digests. An invalid approval or share is reported and does not
+count. The decrypted key is compared with the key ID, which cannot be forged: a false record or sealed key can waste
+time, but cannot yield a wrong key.
 """
 
 from __future__ import annotations
@@ -58,16 +58,17 @@ class _Vote:
 
 @dataclass(frozen=True)
 class Case:
-    """Everything about one key that the vault gave, for one request.
+    """Everything that is needed to recover one key for one recovery request.
 
     Attributes:
-        request: verified against its ID.
-        one_time_key: cryptography private key object, made for this request on this host.
-        records: revisions that parse, of this key.
-        sealed_keys: DER by digest.
-        approvals: per agent ID the envelopes, oldest first.
-        inner: what is inside the post-quantum layers of the approvals, by its digest.
-        prove: for a key that goes into a token: raises RecoveryError unless what is given to it is this key.
+        request: The recovery request, verified against its ID.
+        one_time_key: The ephemeral private key that this host generated for the request, as a cryptography object.
+        records: The key's valid revisions.
+        sealed_keys: The DER sealed keys, by digest.
+        approvals: The signed approvals by agent ID, oldest first.
+        inner: The content of the approvals' post-quantum layers, by digest.
+        prove: For a key that is recovered into a token, a function that raises RecoveryError unless the wrapped key is
+            the requested one.
     """
 
     request_id: str
@@ -83,12 +84,12 @@ class Case:
 
 @dataclass(frozen=True)
 class Wrapped:
-    """A key from a token as it came out of its sealed key: still wrapped, for another token.
+    """The decrypted content of a sealed key from a token: a private key that stays wrapped until it is in a token.
 
     Attributes:
-        wrapping: how (_sealing/wrapped_key.py).
-        blob: the private key under its session key.
-        session_keys: name of the agent, and the session key as it released it, for the request's key in the token.
+        wrapping: The name of the wrapping mechanism (_sealing/wrapped_key.py).
+        blob: The private key, wrapped with its session key.
+        session_keys: Each agent's name, with the session key that they encrypted to the token's ephemeral key.
     """
 
     wrapping: str
@@ -101,13 +102,13 @@ class Opened:
     """A recovered key.
 
     Attributes:
-        key: proven to have the key ID that was asked for; None for ``wrapped``.
-        record: the revision that it came from.
-        group: the group that gave it back.
-        agents: names of the agents whose shares were used, as the record has them.
-        agent_ids: their IDs, in the same order.
-        problems: approvals and revisions that did not count, and why.
-        wrapped: a key from a token that goes into a token; ``Case.prove`` has seen it to be the right one.
+        key: The private key, verified to have the requested key ID; None if the key is in ``wrapped``.
+        record: The revision that the key was recovered from.
+        group: The name of the recovery group that approved.
+        agents: The names of the agents whose shares were used, as the record has them.
+        agent_ids: The IDs of these agents, in the same order.
+        problems: A message for each approval or revision that did not count.
+        wrapped: A key from a token that is recovered into a token. ``Case.prove`` has verified it.
     """
 
     key: PrivateKey | None = field(repr=False)
@@ -120,12 +121,13 @@ class Opened:
 
 
 def open_with_quorum(case: Case) -> Opened:
-    """The key, from whichever revision and group has a quorum, newest revision first.
+    """Recover the key from the newest revision in which a recovery group has a quorum of valid approvals.
 
     Raises:
-        QuorumNotReached: when no group of any revision has m valid approvals; says who has approved and who could.
-        ShareMismatch: the same, when a share that would have completed a quorum is bad.
-        WrongKeyRecovered: when a quorum opened something, and it never was this key.
+        QuorumNotReached: No group of any revision has m valid approvals. The message lists who has approved and who
+            still could.
+        ShareMismatch: No group has a quorum, and a share is invalid.
+        WrongKeyRecovered: A quorum's shares decrypted something, but never this key.
     """
     problems: list[KeyopsError] = []
     # By group name, for the revision that is nearest to a quorum: how many approvals are missing, and whose.
@@ -153,7 +155,7 @@ def open_with_quorum(case: Case) -> Opened:
 
 
 def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
-    """An approval is a vote only with a share that the record names."""
+    """Count the group's approvals that release a share of this revision, and add the invalid ones to ``problems``."""
 
     def report(agent: RecordedAgent, error: KeyopsError) -> None:
         problems.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
@@ -184,7 +186,7 @@ def _open_released(
     approval: approvals.Approval,
     released: approvals.ReleasedShare,
 ) -> Share:
-    """The share of this agent in this group, as the record has it."""
+    """Decrypt a share from an agent's approval with the ephemeral key, and verify it against the archive record."""
     plaintext = cms_open.open_with_key(released.message, case.one_time_key, case.request.one_time_key)
     share = share_text.parse(plaintext)
     check_share(share, record, group, agent)
@@ -194,10 +196,10 @@ def _open_released(
 
 
 def _take_inner(released: approvals.ReleasedShare, inner: dict[str, bytes]) -> approvals.ReleasedShare:
-    """The released share without its post-quantum layer, which the controller has taken off.
+    """Return a released share with its post-quantum layer replaced by the content that the controller decrypted.
 
     Raises:
-        OpenError: the controller has not brought what the agent signed for.
+        OpenError: The controller has not relayed the content whose digest the agent signed.
     """
     if not released.message_digest:
         return released
@@ -217,7 +219,7 @@ def _get_layer_content(contents: dict[str, bytes], digest: str) -> bytes:
 
 
 def _check_target(case: Case, approval: approvals.Approval, released: approvals.ReleasedShare) -> None:
-    """Raise unless this agent has released the key from a token for where it is to go."""
+    """Raise unless the approval of a key from a token allows the requested target and includes the session key."""
     if not case.request.into_token(case.key_id) and not approval.allow_file:
         raise FileNotAllowed("the key is from a token, and the agent has not allowed recovery to a file")
     if not released.wrapped_key:
@@ -225,6 +227,7 @@ def _check_target(case: Case, approval: approvals.Approval, released: approvals.
 
 
 def _open(case: Case, record: Record, group: RecordedGroup, votes: list[_Vote], problems: list[KeyopsError]) -> Opened:
+    """Combine a quorum's shares, decrypt the revision's sealed key, and verify that it is the requested key."""
     sealed_key = case.sealed_keys.get(record.sealed_key)
     if sealed_key is None:
         raise WrongKeyRecovered(f"the sealed key that record {record.number} refers to is missing from the vault")
@@ -253,8 +256,8 @@ def _open(case: Case, record: Record, group: RecordedGroup, votes: list[_Vote], 
 
 
 def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[str, bytes], ...]) -> bytes:
-    """A key from a token, for a file: with the session key of whichever agent released the right one."""
-    # Not at the top: hosts whose keys are from files load nothing of it.
+    """Unwrap a key from a token in memory, for recovery to a file, with the first agent's session key that works."""
+    # Imported here, because hosts whose keys are from files do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
     failures: list[str] = []
@@ -268,6 +271,7 @@ def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[st
 
 
 def _explain_missing(group: RecordedGroup, votes: list[_Vote]) -> str:
+    """Describe which agents of a recovery group have approved, and which have not."""
     approved = [vote.agent.name for vote in votes]
     others = [agent.name for agent in group.agents if agent.name not in approved]
     return (
@@ -277,6 +281,7 @@ def _explain_missing(group: RecordedGroup, votes: list[_Vote]) -> str:
 
 
 def _choose_failure(case: Case, problems: list[KeyopsError], missing_approvals: list[str]) -> KeyopsError:
+    """Return the error for an unrecoverable key. It lists all reasons, and has the class of the last problem."""
     messages = missing_approvals + [str(error) for error in problems]
     reasons = "; ".join(messages) or "the vault has no record of it"
     message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}"

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificates that a recovered key ever had, from all revisions of its records.
+"""Collect all certificates that an archived key ever had, from all revisions of its record.
 
-S/MIME messages and EFS files name the certificate, not the key: to read them, a key needs every certificate it had. A
-revision holds those that were seen when it was made, so all revisions together hold them all.
+S/MIME messages and EFS files name the certificate, not the key, so decrypting them takes every certificate of the key.
+A revision has the certificates that existed when it was created, so all revisions together have all of them.
 
-Invariant: what is returned is a certificate of exactly this key, because its public key says so. Nothing else about it
-is vouched for: whoever can write records can add a certificate that nobody issued.
+Invariant: every returned certificate has exactly this public key. Nothing else about it is verified: an attacker who
+can write records can add a certificate that no CA issued.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _GENERALIZED_TIME = 0x18
 
 
 def list_of_key(records: Iterable[Record], key_id: str) -> tuple[bytes, ...]:
-    """DER of all certificates of the key that any of these revisions has, newest first, each once."""
+    """Return the key's DER certificates from these archive records, newest first and without duplicates."""
     certificates = set()
     for record in records:
         for certificate in record.certificates:
@@ -35,7 +35,7 @@ def list_of_key(records: Iterable[Record], key_id: str) -> tuple[bytes, ...]:
 
 
 def sort_newest_first(certificates: Iterable[bytes]) -> tuple[bytes, ...]:
-    """DER certificates by when they became valid; equal ones by their digest."""
+    """Sort DER certificates by notBefore and then by digest, in descending order."""
 
     def sort_key(certificate: bytes) -> tuple[bytes, str]:
         return _read_not_before(certificate), canonical.hash_bytes(certificate)
@@ -44,12 +44,12 @@ def sort_newest_first(certificates: Iterable[bytes]) -> tuple[bytes, ...]:
 
 
 def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
-    """DER of the certificates in a file that is to hold this key's certificates and nothing else.
+    """Return the DER certificates in a file that may contain only certificates of this key.
 
     Raises:
-        FormatError: when it holds anything else, which must not be overwritten.
+        FormatError: The file contains anything else, so it must not be overwritten.
     """
-    # Not at the top: only a file that existed before needs it.
+    # Imported here, because it is needed only if the file already exists.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
     parsed = certificate_reading.parse(content, path)
@@ -61,11 +61,12 @@ def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
 
 
 def as_pem(certificates: Iterable[bytes]) -> bytes:
-    """One PEM block after the other."""
+    """Encode DER certificates as consecutive PEM blocks."""
     return b"".join(pem.write("CERTIFICATE", certificate) for certificate in certificates)
 
 
 def _is_of(certificate: bytes, key_id: str) -> bool:
+    """Return whether the DER value is a certificate for the key with this ID."""
     try:
         parts = certificate_parts.read(certificate, tolerant=True)
         certified_id = identity.key_id(parts.public_key)
@@ -75,7 +76,7 @@ def _is_of(certificate: bytes, key_id: str) -> bool:
 
 
 def _read_not_before(certificate: bytes) -> bytes:
-    """``YYYYMMDDhhmmssZ`` (RFC 5280 section 4.1.2.5), for sorting; empty where it cannot be read."""
+    """Return notBefore as ``YYYYMMDDhhmmssZ`` (RFC 5280 section 4.1.2.5) for sorting; empty if it is unreadable."""
     try:
         validity = certificate_parts.read(certificate, tolerant=True).fields[3]
         not_before = validity.children()[0]

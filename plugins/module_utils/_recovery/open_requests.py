@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The host's side of an open request: its one-time key, kept in the state folder until all is done or time is over.
+"""Store a host's pending recovery requests, with their ephemeral keys, until they are complete or have expired.
 
-A file per request, ``<state folder>/requests/<request ID>.json``, mode 0600, written at once and whole. It is the
-only place where the one-time private key exists.
+Each request has one file, ``<state directory>/requests/<request ID>.json``, which has mode 0600 and is written
+atomically. It holds the only copy of the ephemeral private key.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class _OptionalRequestFile(TypedDict, total=False):
 
 
 class _RequestFile(_OptionalRequestFile):
-    """The content of a request's file."""
+    """The content of a pending recovery request's file."""
 
     format: str
     envelope: str
@@ -48,13 +48,13 @@ class _RequestFile(_OptionalRequestFile):
 
 @dataclass(frozen=True)
 class OpenRequest:
-    """An open request on its own host.
+    """A pending recovery request, on the host that created it.
 
     Attributes:
-        envelope: the signed request as it was sent to the vault.
-        one_time_key: DER PKCS#8 of the key that was made for it.
-        recovered: key IDs that are back already.
-        post_quantum_key: DER PKCS#8 of the request's ML-KEM key, which a controller uses; empty where there is none.
+        envelope: The signed request, as it was sent to the vault.
+        one_time_key: The request's ephemeral private key, in DER PKCS#8.
+        recovered: The IDs of the keys that have already been recovered.
+        post_quantum_key: The request's ML-KEM key in DER PKCS#8, which the controller uses; empty if there is none.
     """
 
     request_id: str
@@ -66,7 +66,7 @@ class OpenRequest:
 
 
 def save(state_dir: str, pending: OpenRequest) -> None:
-    """Write the request's file, atomically and durably."""
+    """Write a pending recovery request's file, atomically and durably."""
     value: _RequestFile = {
         "format": _VERSION,
         "envelope": canonical.encode(pending.envelope),
@@ -82,10 +82,10 @@ def save(state_dir: str, pending: OpenRequest) -> None:
 
 
 def load(state_dir: str, request_id: str) -> OpenRequest:
-    """The open request of this ID.
+    """Return the pending recovery request with this ID.
 
     Raises:
-        StateError: when this host has none, so when it was made elsewhere, is finished, or its time is over.
+        StateError: This host has no such request: it was created elsewhere, is complete, or has expired.
     """
     pending = find(state_dir, request_id)
     if pending is None:
@@ -97,10 +97,10 @@ def load(state_dir: str, request_id: str) -> OpenRequest:
 
 
 def find(state_dir: str, request_id: str) -> OpenRequest | None:
-    """The open request of this ID, or None when this host has none.
+    """Return the pending recovery request with this ID, or None if this host has none.
 
     Raises:
-        StateError: its file is damaged.
+        StateError: The request's file is damaged.
     """
     path = _get_request_path(state_dir, request_id)
     existing = safe_files.read_existing(path, _LIMIT)
@@ -124,6 +124,7 @@ def find(state_dir: str, request_id: str) -> OpenRequest | None:
 
 
 def _read(content: bytes) -> _RequestFile:
+    """Parse the JSON of a pending recovery request's file, in either version of the format."""
     try:
         value = canonical.load_object(content, _VERSION, _FIELDS)
     except UnknownVersion:
@@ -132,12 +133,12 @@ def _read(content: bytes) -> _RequestFile:
 
 
 def is_open(state_dir: str, request_id: str) -> bool:
-    """Whether this host has an open request of this ID."""
+    """Return whether this host has a pending recovery request with this ID."""
     return os.path.exists(_get_request_path(state_dir, request_id))
 
 
 def load_all(state_dir: str) -> tuple[list[OpenRequest], list[str]]:
-    """All open requests of this host that can be read, and one sentence for each file that cannot."""
+    """Return this host's pending recovery requests, and a message for each file that cannot be read."""
     directory = _find_folder(state_dir)
     if not os.path.isdir(directory):
         return [], []
@@ -155,12 +156,12 @@ def load_all(state_dir: str) -> tuple[list[OpenRequest], list[str]]:
 
 
 def remove(state_dir: str, request_id: str) -> None:
-    """Remove the request's file, and with it the one-time key."""
+    """Remove a pending recovery request's file, and with it the ephemeral key."""
     safe_files.remove(_get_request_path(state_dir, request_id))
 
 
 def remove_expired(state_dir: str, now: datetime.datetime) -> list[str]:
-    """Remove the one-time keys of requests whose time is over; return their IDs."""
+    """Remove the expired recovery requests with their ephemeral keys, and return their IDs."""
     loaded, _problems = load_all(state_dir)
     expired = [pending.request_id for pending in loaded if now >= times.parse(pending.request.expires)]
     for request_id in expired:

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent opens its own share and encrypts it to one request.
+"""Decrypt a recovery agent's own shares, and encrypt them to the ephemeral key of one recovery request.
 
-An agent is never a decryption oracle. Anybody can encrypt to its certificate and write records, so what it decrypts
-goes out only as a whole share text that authenticates, names this agent, and agrees with the record and the request
-on key ID, key owner and sealed key. Anything else that was encrypted to the agent (its mail, another key's share) is
-refused. What a share of a key from a token has beside, a wrapped key, goes out only when its maker knew it
-(_sealing/wrapped_key_open.py).
+An agent is never a decryption oracle. An attacker can encrypt to the agent's certificate and write records. So a
+plaintext is released only if it is a complete share that authenticates, names this agent, and agrees with the record
+and the recovery request on key ID, key owner and sealed key. Anything else that was encrypted to the agent, such as
+their mail or another key's share, is refused. The share of a key from a token also has a wrapped session key, which is
+released only if the share's creator knew that key (_sealing/wrapped_key_open.py).
 """
 
 from __future__ import annotations
@@ -46,15 +46,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 
 @dataclass(frozen=True)
 class AgentKeys:
-    """The agent's own keys on its own machine.
+    """A recovery agent's private keys, on the agent's own machine.
 
     Attributes:
-        name: as the record's group calls the agent.
-        agent_id, signer_id: key IDs of the two keys.
-        encryption_key, signing_key: cryptography private key objects.
-        wrapping_key: the same, for keys from tokens; None where the agent gives none.
-        allow_file: the agent allows that a key from a token goes into a file.
-        load_post_quantum_key: gives the ML-KEM key object, which only some shares need; None where the agent has none.
+        name: The agent's name in the recovery group.
+        agent_id: The key ID of the encryption key.
+        signer_id: The key ID of the signing key.
+        encryption_key, signing_key: Private key objects of cryptography.
+        wrapping_key: The private key for the session keys of keys from tokens; None if the agent gave none.
+        allow_file: Whether the agent allows a key from a token to be recovered into a file.
+        load_post_quantum_key: A function that returns the ML-KEM key, which only some shares need; None if the agent
+            has no such key.
     """
 
     name: str
@@ -70,14 +72,14 @@ class AgentKeys:
 def read_agent_keys(
     name: str, encryption_key: object, signing_key: object, wrapping_key: object = None, **options: Any
 ) -> AgentKeys:
-    """The agent's keys with their key IDs; ``options`` are the other attributes."""
+    """Return an agent's private keys with their key IDs; ``options`` are the other attributes of ``AgentKeys``."""
     agent_id = key_id_of_private_key(encryption_key)
     signer_id = key_id_of_private_key(signing_key)
     return AgentKeys(name, agent_id, signer_id, encryption_key, signing_key, wrapping_key, **options)
 
 
 def require_other_requester(request: RecoveryRequest, keys: AgentKeys) -> None:
-    """Raise RequesterApproves when the requester's key is one of the agent's: nobody approves their own request."""
+    """Raise RequesterApproves if one of the agent's keys signed the recovery request: requesters cannot approve."""
     if key_id_of_certificate(request.requester_certificate) in (keys.agent_id, keys.signer_id):
         raise RequesterApproves(
             f"agent {keys.name!r} signed this request with their own key and cannot approve it: another agent must"
@@ -85,7 +87,7 @@ def require_other_requester(request: RecoveryRequest, keys: AgentKeys) -> None:
 
 
 def require_same_facts(request: RecoveryRequest, record: Record) -> None:
-    """Raise RecordMismatch unless the record is of a key that is asked for, and of the same owner."""
+    """Raise RecordMismatch unless the archive record is of a requested key, and has the request's key owner."""
     if record.key_id not in request.key_ids:
         raise RecordMismatch(f"the request does not ask for the key {record.key_id}")
     if record.key_owner != request.key_owner:
@@ -96,12 +98,12 @@ def require_same_facts(request: RecoveryRequest, record: Record) -> None:
 
 
 def places_of(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
-    """Where the record has this agent's keys under this agent's name."""
+    """Return the record's recovery groups that list this agent's name and keys, each with the agent's entry."""
     return [(group, agent) for group, agent in places_of_keys(record, keys) if agent.name == keys.name]
 
 
 def places_of_keys(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
-    """Where the record has this encryption key and this signing key, under any name and in any group."""
+    """Return the record's recovery groups that list this agent's keys under any name, each with the agent's entry."""
     memberships = []
     for group in record.groups:
         for agent in group.agents:
@@ -122,17 +124,16 @@ def _has_same_keys(agent: RecordedAgent, keys: AgentKeys) -> bool:
 def release(
     record: Record, messages: dict[str, bytes], keys: AgentKeys, request: RecoveryRequest
 ) -> list[ReleasedShare]:
-    """The agent's shares of one revision, encrypted to the request's one-time key.
+    """Return the agent's shares of one revision, encrypted to the recovery request's ephemeral key.
 
     Args:
-        record: the revision.
-        messages: sealed shares by their digest, as the vault has them.
+        messages: The encrypted shares from the vault, by digest.
 
     Raises:
-        RecordMismatch: when record and request differ.
-        AgentUnknown: when the record does not name this agent with these keys, or the vault lacks its share.
-        OpenError, FormatError: when something else than a share was encrypted to the agent.
-        ShareMismatch: when the share was made for something else.
+        RecordMismatch: The record does not match the recovery request.
+        AgentUnknown: The record does not name this agent with these keys, or the vault lacks the agent's share.
+        OpenError, FormatError: Something other than a share was encrypted to the agent.
+        ShareMismatch: The share does not match the record.
     """
     require_same_facts(request, record)
     memberships = places_of(record, keys)
@@ -151,6 +152,7 @@ def _release_share(
     keys: AgentKeys,
     request: RecoveryRequest,
 ) -> ReleasedShare:
+    """Decrypt the agent's share in one recovery group, and encrypt it to the recovery request's ephemeral key."""
     share = open_share(record, group, agent, messages, keys)
     wrapped_key = _wrap_session_key(share, keys, request) if share.wrapped else b""
     message = cms_seal.seal_to_public_key(share_text.dump(share), request.one_time_key)
@@ -160,12 +162,15 @@ def _release_share(
 def open_share(
     record: Record, group: RecordedGroup, agent: RecordedAgent, messages: dict[str, bytes], keys: AgentKeys
 ) -> Share:
-    """The agent's own share, which agrees with the record in everything.
+    """Decrypt the agent's own share, and verify it against the archive record.
+
+    Args:
+        messages: The encrypted shares from the vault, by digest.
 
     Raises:
-        AgentUnknown: when the vault lacks it.
-        OpenError, FormatError: when something else than a share was encrypted to the agent.
-        ShareMismatch: when the share was made for something else.
+        AgentUnknown: The vault lacks the share.
+        OpenError, FormatError: Something other than a share was encrypted to the agent.
+        ShareMismatch: The share does not match the record.
     """
     message = messages.get(agent.share)
     if message is None:
@@ -184,8 +189,12 @@ def open_share(
 
 
 def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
-    """The share of this digest, without the post-quantum layer that it may have."""
-    # Not at the top: many archives have no such layer.
+    """Return an encrypted share without its post-quantum (ML-KEM) layer, if it has one.
+
+    Args:
+        digest: The digest that the share must have inside the layer.
+    """
+    # Imported here, because many archives have no such layer.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 
     if not post_quantum_layer_open.is_layer(message):
@@ -200,13 +209,13 @@ def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
 
 
 def _wrap_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -> bytes:
-    """The session key of a key from a token, for where the request says that the key goes.
+    """Return the session key of a key from a token, encrypted to the ephemeral key of the target token or host.
 
     Raises:
-        FileNotAllowed: into a file, and the agent does not allow it.
-        WrappedKeyNotProven: the share's maker did not know it.
+        FileNotAllowed: The target is a file, and the agent does not allow that.
+        WrappedKeyNotProven: The share does not prove that its creator knew the session key.
     """
-    # Not at the top: agents of keys from files load nothing of it.
+    # Imported here, because it is not needed for keys from files.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
     if not request.into_token(share.key_id) and not keys.allow_file:
@@ -222,14 +231,14 @@ def _wrap_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -
 
 
 def add_layers(shares: Iterable[ReleasedShare], request: RecoveryRequest) -> list[ReleasedShare]:
-    """The shares with a post-quantum layer around what is encrypted, if the request has an ML-KEM key.
+    """Add a post-quantum encryption layer to released shares, if the recovery request has an ML-KEM key.
 
     Raises:
-        MissingLibrary: this machine's cryptography does not know ML-KEM.
+        MissingLibrary: This machine's cryptography does not support ML-KEM.
     """
     if not request.post_quantum_key:
         return list(shares)
-    # Not at the top: many requests have no such key.
+    # Imported here, because many recovery requests have no such key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
     recipient = post_quantum_layer.read_recipient(request.post_quantum_key)
@@ -255,10 +264,13 @@ def add_layers(shares: Iterable[ReleasedShare], request: RecoveryRequest) -> lis
 def release_all(
     records: list[Record], messages: dict[str, bytes], keys: AgentKeys, request: RecoveryRequest
 ) -> tuple[list[ReleasedShare], list[Record], list[KeyopsError]]:
-    """The agent's shares of every revision that is sound, these revisions, and why the others are not.
+    """Encrypt the agent's shares of every valid revision of a key to the recovery request's ephemeral key.
 
-    A forged revision must not stand in the way of a genuine one; it gives the forger nothing, because what is released
-    are shares of this key ID and this owner only.
+    A forged revision must not block a genuine one. The forger gains nothing, because only shares of this key ID and
+    this key owner are released.
+
+    Returns:
+        The released shares, the revisions that they belong to, and an error for each other revision.
     """
     released: list[ReleasedShare] = []
     valid: list[Record] = []

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The one reader of a record's revisions, for the controller, for hosts and for agents' machines.
+"""Parse and validate the revisions of an archive record, in the same way on the controller, hosts and agents' machines.
 
-Whoever may create objects in a vault can write revisions of any key. What this reader refuses is passed over and
-reported, and the sound revisions still work. Everything behind it can work with what it accepts: all
-certificates have a key ID, and all agents have keys of types that agents have. A revision that is accepted is sound,
-not true (see _formats/record.py).
+An attacker who may create objects in a vault can write revisions of any key. A revision that is refused here is skipped
+and reported, and the valid ones still work. All later code can rely on an accepted revision: all its certificates have
+a key ID, and all its agents have keys of supported types. Accepted means well-formed, not authentic
+(_formats/record.py).
 
-The certificates are looked at as DER alone: another release of the library changes nothing of what is accepted. One
-that the library cannot load takes its agent's voice away (``list_voiceless``), and not those of the others.
+Certificates are parsed only as DER, so another release of cryptography does not change what is accepted. If that
+library cannot load an agent's certificate, only this agent's votes are lost (``list_voiceless``).
 """
 
 from __future__ import annotations
@@ -38,13 +38,14 @@ _MINIMUM_RSA_BITS = 2048
 
 
 def read(content: bytes, key_id: str, number: int | None = None) -> Record:
-    """The revision that an object of a key's record holds.
+    """Parse and validate one stored revision of a key's archive record.
 
     Args:
-        number: the one in the object's name, where that is known.
+        number: The revision number in the object's path, if known.
 
     Raises:
-        FormatError: it is none, is one of another key or number, or names an agent whose word could never count.
+        FormatError: The content is not a valid record, has another key ID or number, or names an agent whose vote could
+            never count.
     """
     revision = record.parse(content)
     if revision.key_id != key_id or number not in (None, revision.number):
@@ -54,7 +55,7 @@ def read(content: bytes, key_id: str, number: int | None = None) -> Record:
 
 
 def check(revision: Record) -> None:
-    """Raise FormatError unless all certificates can be read, belong to the key, and name agents."""
+    """Raise FormatError unless the record's certificates belong to its key, and its agents have supported keys."""
     for der in revision.certificates:
         public_key, parsed_der = certificate_parts.read_public_key(der)
         if identity.key_id(public_key) != revision.key_id or parsed_der != der:
@@ -67,7 +68,7 @@ def check(revision: Record) -> None:
 
 @lru_cache(maxsize=1024)  # every record lists the same few agents
 def _read_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
-    """The key ID of an agent's certificate, whose key must be RSA or of one of these types."""
+    """Return the key ID of an agent's certificate; raise FormatError unless its key is strong RSA or in ``types``."""
     public_key = identity.public_key_of_certificate(certificate)
     algorithm = identity.algorithm_of(public_key)
     if algorithm not in types and not algorithm.startswith("rsa"):
@@ -81,12 +82,12 @@ def _read_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
 
 
 def list_voiceless(revision: Record) -> list[str]:
-    """Names of the agents whose certificates cannot be loaded here, so that nothing they sign or open counts."""
+    """Return the names of the agents whose certificates cannot be loaded here, so that their votes do not count."""
     return [agent.name for agent in _read_agents(revision) if not _has_voice(agent)]
 
 
 def has_quorum(revision: Record) -> bool:
-    """Whether the agents of any of its groups could agree."""
+    """Return whether any of the revision's recovery groups has enough agents with usable certificates for a quorum."""
     for group in revision.groups:
         usable_agents = [agent for agent in group.agents if _has_voice(agent)]
         if could_agree(group, usable_agents):
@@ -100,6 +101,7 @@ def _has_voice(agent: RecordedAgent) -> bool:
 
 @lru_cache(maxsize=1024)
 def _is_readable(certificate: bytes) -> bool:
+    """Return whether cryptography can load the certificate's public key."""
     try:
         public_keys.load_of_certificate(certificate)
     except FormatError:
@@ -113,10 +115,10 @@ def _read_agents(revision: Record) -> Iterator[RecordedAgent]:
 
 
 def check_share(share: Share, record: Record, group: RecordedGroup, agent: RecordedAgent) -> None:
-    """Raise ShareMismatch, naming the agent and what differs, unless the share agrees with the record in everything.
+    """Raise ShareMismatch, naming the agent and the differences, unless a share agrees with the archive record.
 
-    The share was encrypted by anybody who has the agent's certificate, and the record was written by anybody who may
-    create objects: neither is trusted alone. What they must agree on is what the owner's host put into both.
+    Anyone with the agent's certificate could have encrypted the share, and anyone who may create objects could have
+    written the record, so neither is trusted alone. They must agree on everything that the owner's host put into both.
     """
     expected = {
         "key_id": record.key_id,

@@ -2,16 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent approves a decision about archived keys: on its own machine. No share leaves it.
+"""The host side of decision_approval: approve a decision about archived keys on the agent's own machine.
 
-1. The decision has the ID that the agent got out of band, its requester signed it, and its time is not over.
+No share leaves that machine.
+
+1. The decision has the ID that the agent received out of band, its requester signed it, and it has not expired.
 2. The requester is not this agent.
 3. The approval is signed for this decision, purpose and agent.
 
-Step ``check``, for the purpose ``protect``, comes before: the agent's ML-KEM key takes the post-quantum layer off each
-of its shares, and inside is the share that the record names. So the one without the layer can go.
+For the purposes ``protect`` and ``retire``, the step ``check`` comes first. The agent's ML-KEM key must remove the
+post-quantum layer from each of their shares, and the content must be the share that the record names. This proves that
+the copy without the layer can be destroyed.
 
-Step ``decrypt``, for the purpose ``retire_revision``, also comes before: the agent decrypts each of their new shares.
+For the purpose ``retire_revision``, the step ``decrypt`` comes first: the agent decrypts each of their new shares.
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proo
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Run one step on the agent's machine: test that their shares can be decrypted, or sign their approval."""
     if task.step == protocol.CHECK.name:
         return _check_layers(task)
     if task.step == protocol.DECRYPT.name:
@@ -49,6 +52,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, None]:
+    """Verify the decision, and sign an approval under each of this agent's IDs that has none yet."""
     params = task.params
     relay = task.read_relay(protocol.APPROVE)
     decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
@@ -75,8 +79,8 @@ def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
     """Verify that the agent's ML-KEM key decrypts the post-quantum layer of each relayed share.
 
     Raises:
-        OptionError: the agent has no ML-KEM key here.
-        OpenError: a layer does not come off, or has something else inside.
+        OptionError: The agent has no ML-KEM key on this machine.
+        OpenError: A layer cannot be decrypted, or contains something other than the recorded share.
     """
     load_key = keys_of_agent.choose_post_quantum_key(task.params, "signing_key")
     if load_key is None:
@@ -95,8 +99,8 @@ def _decrypt_new_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol
     """Verify that the agent can decrypt each relayed share.
 
     Raises:
-        OptionError: the task names no encryption key.
-        ShareMismatch: a share cannot be decrypted, or does not match its record.
+        OptionError: The task names no encryption key.
+        ShareMismatch: A share cannot be decrypted, or does not match its record.
     """
     if task.params["encryption_key"] is None:
         raise OptionError("encryption_key: is missing; this decision requires you to decrypt your new shares first")

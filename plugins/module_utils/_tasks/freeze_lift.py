@@ -2,11 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One agent lifts the freezes of a key, on its own machine. Nothing is opened and nothing is released.
+"""The host side of freeze_lift: sign one agent's approval to unfreeze a key, on the agent's own machine.
 
-1. The freezes are exactly those whose ID the agent was told: neither one more nor one less.
-2. A revision of the key's record names this agent with the signing key that it has here.
-3. The lift is signed for this key, these freezes and this agent.
+No share is decrypted or released.
+
+1. The key's freezes are exactly those whose ID the agent received: none more, and none fewer.
+2. A revision of the key's record names this agent with the signing key on this machine.
+3. The approval is signed for this key, these freezes and this agent.
 """
 
 from __future__ import annotations
@@ -34,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.LiftReply, protocol.LiftRow]:
-    """See the module's docstring."""
+    """Sign the agent's approval to unfreeze a key, under each of their agent IDs that has no valid one yet."""
     params = task.params
     relay = task.read_relay(protocol.LIFT)
     key_id = params["key_id"]
@@ -72,6 +74,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.LiftReply, prot
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
+    """Raise ApprovalMismatch unless ``freeze_id`` is the digest of exactly the key's stored freezes."""
     current_id = freeze.freeze_id(key_id, contents)
     if current_id != freeze_id:
         raise ApprovalMismatch(
@@ -81,7 +84,7 @@ def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]
 
 
 def _read_records(texts: list[str], key_id: str) -> list[record.Record]:
-    """The sound revisions of this key; key_archive_info reports what is wrong with others."""
+    """Parse a key's base64-encoded archive records, and skip the invalid ones; key_archive_info reports those."""
     records = []
     for text in texts:
         with contextlib.suppress(FormatError):
@@ -90,7 +93,10 @@ def _read_records(texts: list[str], key_id: str) -> list[record.Record]:
 
 
 def _find_agent(records: list[record.Record], name: str, signer_id: str) -> dict[str, record.RecordedAgent]:
-    """By agent ID; an agent whose encryption key was renewed has more than one."""
+    """Return the records' entries for the agent with this name and signing key, by agent ID, newest first.
+
+    An agent whose encryption key was renewed has several agent IDs.
+    """
     entries = {}
     for revision in reversed(records):
         for group in revision.groups:
@@ -103,6 +109,7 @@ def _find_agent(records: list[record.Record], name: str, signer_id: str) -> dict
 
 
 def _sign(params: protocol.Options, agent_id: str, head: LogHead, signing_key: object) -> bytes:
+    """Return the agent's signed approval to unfreeze the key."""
     approval = lifts.Lift(
         key_id=params["key_id"],
         freeze_id=params["freeze_id"],
@@ -115,7 +122,7 @@ def _sign(params: protocol.Options, agent_id: str, head: LogHead, signing_key: o
 
 
 def _freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
-    """Whoever freezes writes these texts, so they are made fit to be shown."""
+    """Return the result row for one freeze of a key. Its texts are untrusted, so they are sanitized for display."""
     return {
         "number": entry.number,
         "reason": names.show(entry.reason),
@@ -125,7 +132,7 @@ def _freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
 
 
 def _describe_key(records: list[record.Record]) -> protocol.KeyDescription:
-    """What the records say of the key; nothing vouches for it."""
+    """Return a key's owners, usages and original locations, as its unauthenticated archive records state them."""
     locations = []
     for revision in records:
         location = KeyLocation(host=names.show(revision.host), place=names.show(revision.place))

@@ -2,21 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Put recovered keys back: on the owner's host, with the one-time key that was made there.
+"""The host side of key_recovery: recover keys on the owner's host, with the ephemeral key that was generated there.
 
 Step ``recover``:
 
-1. A key that is at its place already, whole, is left alone; the rest is recovered. What is damaged is not overwritten.
-2. The request is the host's own copy, whose ID must be the one asked for; it must be within its time. With ``into``,
-   every key that it asks for must have been brought: a controller or vault cannot leave one out unseen.
-3. For each key: m approvals of one group verify and its shares open the sealed key to exactly this key ID.
-4. All keys are opened before the first one is written; a file with another key is never overwritten. One that does not
-   open is reported in its row, and stops none of the others.
-5. The receipts are written, then the keys with their usage, then the files with their certificates
-   (recovered_certificates.py): whatever a kill leaves, the next run goes on.
+1. A key that is already intact at its location is left alone; the others are recovered. A damaged key is not
+   overwritten.
+2. The recovery request is the host's own copy. It must have the requested ID, and must not have expired. With ``into``,
+   the task must list every requested key, so that a controller or vault cannot omit one unnoticed.
+3. For each key, m approvals of one group verify, and their shares decrypt the sealed key to exactly this key ID.
+4. All keys are decrypted before the first one is written, and a file with another key is never overwritten. A key that
+   cannot be decrypted is reported in its row, and does not stop the others.
+5. The receipts are written, then the keys with their usage, then the certificate files (recovered_certificates.py).
+   Wherever a run is interrupted, the next one continues.
 
-Step ``close``, when the controller has written the event: what is back is noted in the open request. When all of it is,
-the one-time key is removed; so are those of requests whose time is over.
+Step ``close`` follows when the controller has written the event. It records the recovered keys in the pending request.
+When all keys are recovered, it removes the ephemeral key. It also removes the ephemeral keys of expired requests.
 """
 
 from __future__ import annotations
@@ -70,7 +71,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class _Wanted:
-    """One item of ``keys``: which key, where to (``path`` is empty for a token), and whether it is there already."""
+    """A validated item of ``keys``.
+
+    Attributes:
+        path: The key file to write; empty if the key is recovered into a token.
+        present: Whether the key is already at its location.
+    """
 
     key_id: str
     path: str
@@ -79,7 +85,7 @@ class _Wanted:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Run one step on the host: return the ML-KEM key, recover the keys, or close the recovery request."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request_id = task.params["request_id"]
     if task.step == LAYER_KEY.name:
@@ -98,7 +104,7 @@ def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
 
 
 def _check_options(item: protocol.KeyItem) -> None:
-    """Raise OptionError for an option of files beside a token, or of tokens beside a file."""
+    """Raise OptionError if an item for a token has an option for files, or the other way round."""
     inapplicable: dict[str, object]
     if reference.is_token(item["key"]):
         inapplicable = {"passphrase": item["passphrase"], "owner": item["owner"], "group": item["group"]}
@@ -111,12 +117,12 @@ def _check_options(item: protocol.KeyItem) -> None:
 
 @contextlib.contextmanager
 def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TokenPlaces | None]:
-    """The items that are on tokens (``keys_into_tokens.TokenPlaces``), or None when all are files."""
+    """Log in to the tokens that keys are recovered into; yield None if all keys go into files."""
     items = [item for item in _list_items(task) if reference.is_token(item["key"])]
     if not items:
         yield None
         return
-    # Not at the top: a host whose keys go into files loads nothing of tokens.
+    # Imported here, because a host whose keys go into files needs no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
 
     with keys_into_tokens.opened(items, lock_folder(state_dir, task.check_mode)) as tokens:
@@ -131,6 +137,7 @@ def _require_tokens(tokens: TokenPlaces | None) -> TokenPlaces:
 
 
 def _run(task: HostTask[protocol.Options], state_dir: str, tokens: TokenPlaces | None) -> AnyFlowResult:
+    """Inspect the target location of each key, and then run the step ``recover`` or ``close``."""
     new_directory = recovered_certificates.find_missing_folder(task.params["into"])
     items = _require_unique(_list_items(task))
     targets = [_read_item(item, tokens, new_directory) for item in items]  # 1
@@ -149,6 +156,7 @@ def _recover(
     new_directory: str,
     tokens: TokenPlaces | None,
 ) -> FlowResult[protocol.RecoverReply, protocol.Row]:
+    """Decrypt the missing keys, write them with their receipts and certificates, and return a row for each key."""
     relay = task.read_relay(protocol.RECOVER)
     records = {}
     for target in targets:
@@ -190,7 +198,10 @@ def _recover(
 
 
 def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:
-    """A key that is recovered to a second location still belongs at its first."""
+    """Write the archive receipts of recovered keys. A key that already has a receipt keeps the location in it.
+
+    A key that is recovered to a second location is therefore still expected at its first.
+    """
     earlier_locations = {}
     if receipts:
         existing_receipts, _problems = _receipts.read_all(state_dir)
@@ -206,7 +217,7 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list
 def _open_all(
     state_dir: str, task: HostTask[protocol.Options], missing: list[_Wanted], tokens: TokenPlaces | None
 ) -> tuple[dict[str, approved_keys.Opened], dict[str, KeyopsError]]:
-    """By key ID, what was opened, and why the others were not."""
+    """Decrypt the missing keys, and return the recovered keys and the errors of the others, both by key ID."""
     key_ids = [target.key_id for target in missing]
     pending = opened_keys.load_open(state_dir, task.params["request_id"], key_ids)  # 2
     opened_keys.require_places(pending, [target.options for target in missing])
@@ -223,7 +234,8 @@ def _open_all(
 
 
 def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
-    # Several keys may name the same token: without a label, each gets the one that it had.
+    """Return the items; raise OptionError if a key ID or a key file is named twice."""
+    # Several keys may have the same token URI: without a label, each gets the one that it had.
     paths = [item["key"] for item in items if not reference.is_token(item["key"])]
     key_ids = {item["key_id"] for item in items}
     if len(set(paths)) != len(paths) or len(key_ids) != len(items):
@@ -232,6 +244,7 @@ def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
 
 
 def _read_item(item: protocol.KeyItem, tokens: TokenPlaces | None, new_directory: str) -> _Wanted:
+    """Validate an item of ``keys``, and check whether its key is already in the target file or token."""
     key_id = check_id(item["key_id"], "key_id")
     if reference.is_token(item["key"]):
         return _Wanted(key_id, "", item, present=_require_tokens(tokens).has_key(key_id))
@@ -259,10 +272,10 @@ def _read_item(item: protocol.KeyItem, tokens: TokenPlaces | None, new_directory
 
 
 def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
-    """The facts of the key file at the place, or None when there is none.
+    """Validate the private key in a file and return its public facts, or None if the file does not exist.
 
     Raises:
-        KeyUnreadable: it is damaged. Its public half alone can be whole, and then the archive is still needed.
+        KeyUnreadable: The key is damaged. Even if its public key is intact, the archived key is still needed.
     """
     try:
         existing = read_facts(path, passphrase)
@@ -278,6 +291,7 @@ def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
 def _open(
     target: _Wanted, pending: open_requests.OpenRequest, relay: KeysRequest, tokens: TokenPlaces | None
 ) -> approved_keys.Opened:
+    """Decrypt one key with its approvals. If its target is a token, also verify the key there as a session object."""
     if target.path:
         return opened_keys.open_key(target.key_id, pending, relay)
 
@@ -294,6 +308,7 @@ def _write(
     recovered_keys: dict[str, approved_keys.Opened],
     certificates: dict[str, recovered_certificates.Certificates],
 ) -> None:
+    """Create the PEM files of the recovered keys, each with its usage. No existing file is overwritten."""
     files = []
     for target in targets:
         options = target.options
@@ -315,11 +330,16 @@ def _write(
 
 
 def _make_receipt(recovered: approved_keys.Opened, head: LogHead) -> Receipt:
+    """Return the archive receipt that the host keeps for a recovered key."""
     revision = recovered.record
     return Receipt(revision.key_id, revision.usage, revision.sealed_key, head["number"], head["digest"])
 
 
 def _close(state_dir: str, request_id: str, recovered_ids: set[str], tokens: TokenPlaces | None) -> None:
+    """Record recovered keys in the pending recovery request, and remove its ephemeral keys once it is complete.
+
+    The ephemeral keys of expired requests are removed in any case.
+    """
     token_key = None
     pending = open_requests.find(state_dir, request_id)
     if pending is not None:
@@ -343,6 +363,7 @@ def _make_row(
     certificates: recovered_certificates.Certificates,
     error: KeyopsError | None,
 ) -> protocol.Row:
+    """Return the result for one key; ``recovered`` is None unless this run recovered it."""
     row: protocol.Row = {
         "key": target.options["key"],
         "key_id": target.key_id,
@@ -369,6 +390,7 @@ def _make_row(
 
 
 def _diff(written: list[_Wanted]) -> list[Diff]:
+    """Return an Ansible diff for each key that is written."""
     diffs: list[Diff] = []
     for target in written:
         location = target.path or target.options["key"]

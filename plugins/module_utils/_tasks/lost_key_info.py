@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What lies at the places where archived keys belong, and which recovery requests of this host are open.
+"""The host side of lost_key_info: inspect the locations of archived keys, and list the pending recovery requests.
 
-A key whose private half is damaged is not whole, whatever its public half says. Nothing is changed.
+A damaged private key is reported as a problem, even if its public key is intact. Nothing is changed.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import pri
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, protocol.InspectRow]:
-    """Return a row for each item of ``keys``, what the receipts expect, and the pending recovery requests."""
+    """Return a row for each item of ``keys``, the key IDs that receipts expect, and the pending recovery requests."""
     inspected = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
     rows = [_make_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
 
@@ -56,6 +56,7 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
 
 
 def _make_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectRow:
+    """Return the row for one key location. The private key in a file is also loaded, to detect damage."""
     problem = row["error"]["message"] if row["error"] else None
     if row["key_id"] and not problem and not reference.is_token(item["key"]):
         try:

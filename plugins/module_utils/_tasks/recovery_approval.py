@@ -2,19 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Approve a request: on the agent's own machine, with the agent's own keys.
+"""The host side of recovery_approval: approve a recovery request on the agent's own machine, with the agent's keys.
 
-The steps, in this order; each raises and nothing is signed:
+The steps run in this order. If one of them raises, nothing is signed.
 
-1. The request's ID is recomputed from what the vault gave, and must be the one that the agent got out of band.
-2. The requester's signature over it verifies, and it is within its time.
+1. The request's ID is recomputed from the vault's copy, and must be the one that the agent received out of band.
+2. The requester's signature verifies, and the request has not expired.
 3. The request's key owner is the one that the agent expects.
 4. The requester is not this agent.
 5. No requested key is frozen.
-6. For each requested key, each revision: record, request and the agent's own opened share agree; else it is left out.
-   A key from a token: its session key must be proven by the share, and a file as its target be allowed. A key of which
-   this agent can release nothing is reported, and stops no other: earlier keys may have had other agents.
-7. The share is encrypted to the request's one-time key, and gets a post-quantum layer if the request has an ML-KEM
+6. For each revision of each requested key, the record, the request and the agent's decrypted share agree; otherwise the
+   revision is skipped. For a key from a token, the share must prove its session key, and the agent must allow a file if
+   that is the target. A key of which this agent can release no share is reported, and does not stop the others, because
+   earlier keys may have had other agents.
+7. The share is encrypted to the request's ephemeral key, and gets a post-quantum layer if the request has an ML-KEM
    key. The approval is signed for this request, key and agent.
 """
 
@@ -63,7 +64,7 @@ class _Released:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, protocol.Row]:
-    """See the module's docstring."""
+    """Load the agent's keys, verify the recovery request, and sign an approval for each requested key."""
     with keys_of_agent.opened(task.params) as keys:
         return _approve(task, keys)
 
@@ -71,6 +72,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, p
 def _approve(
     task: HostTask[protocol.Options], keys: release.AgentKeys
 ) -> FlowResult[protocol.ApproveReply, protocol.Row]:
+    """Verify the recovery request, and sign an approval for each key that this agent can release and has not yet."""
     request_id = task.params["request_id"]
     relay = task.read_relay(protocol.APPROVE)
     request = _verify_request(task.params, relay, keys)
@@ -109,7 +111,7 @@ def _approve(
 
 
 def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
-    """The request; without its ML-KEM key, and with a warning, where this machine's library does not know that."""
+    """Return the recovery request and warnings. Its ML-KEM key is removed if this machine does not support ML-KEM."""
     if not request.post_quantum_key:
         return request, []
     # Imported here, because many recovery requests have no such key.
@@ -125,6 +127,7 @@ def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[st
 def _verify_request(
     params: protocol.Options, relay: protocol.ApproveRequest, keys: release.AgentKeys
 ) -> RecoveryRequest:
+    """Check the recovery request's ID, signature, expiry, key owner and requester, and return the request."""
     request = requests.verify(canonical.decode(relay["envelope"]), params["request_id"])  # 1, 2
     requests.require_open(request, times.now())  # 2
     if request.key_owner != params["expected_owner"]:  # 3
@@ -139,11 +142,14 @@ def _verify_request(
 def _release_each(
     relayed: dict[str, RelayedKey], keys: release.AgentKeys, request: RecoveryRequest
 ) -> tuple[dict[str, _Released], dict[str, KeyopsError]]:
-    """By key ID what is released, and why nothing is.
+    """Encrypt the agent's shares of each requested key to the recovery request's ephemeral key.
+
+    Returns:
+        The released shares, and the errors of the keys without any, both by key ID.
 
     Raises:
-        FrozenRefused: a key is frozen; then nothing is released.
-        RecoveryError, FormatError: the gravest of all, when there is nothing to release at all.
+        FrozenRefused: A key is frozen. No share of any key is released.
+        RecoveryError, FormatError: No share of any key can be released. This is the most serious of the errors.
     """
     released: dict[str, _Released] = {}
     refused: dict[str, KeyopsError] = {}
@@ -158,6 +164,7 @@ def _release_each(
 
 
 def _release(key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, request: RecoveryRequest) -> _Released:
+    """Encrypt the agent's shares of one key to the request's ephemeral key; raise if it is frozen or there are none."""
     if relayed is None or not relayed["records"]:
         raise RecoveryError(f"the vault has no record of key {key_id}: it was never archived there")
     if relayed["frozen"]:  # 5
@@ -173,6 +180,7 @@ def _release(key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, r
 
 
 def _read_records(encoded_records: list[str], key_id: str) -> tuple[list[record.Record], list[KeyopsError]]:
+    """Parse a key's base64-encoded archive records, and return the valid ones and an error for each other one."""
     records: list[record.Record] = []
     problems: list[KeyopsError] = []
     for text in encoded_records:
@@ -184,7 +192,7 @@ def _read_records(encoded_records: list[str], key_id: str) -> tuple[list[record.
 
 
 def _is_own(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys) -> bool:
-    """Whether a record of the key has this agent."""
+    """Return whether a valid archive record of the key lists this agent's ID."""
     if key_id not in relayed:
         return False
     records, _problems = _read_records(relayed[key_id].get("records", []), key_id)
@@ -196,13 +204,14 @@ def _is_own(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys
 
 
 def _combine(problems: list[KeyopsError], key_id: str) -> KeyopsError:
-    """The error to report: that the agent is not named only if nothing worse was found."""
+    """Return one error that lists why no share of a key can be released, with the class of the most serious reason."""
     reasons = "; ".join(str(error) for error in problems)
     error_class = type(_choose_gravest(problems))
     return error_class(f"no share of key {key_id[:16]}... can be released: {reasons}")
 
 
 def _choose_gravest(problems: list[KeyopsError]) -> KeyopsError:
+    """Return the last error other than AgentUnknown, or the last error if there is no other kind."""
     for error in reversed(problems):
         if not isinstance(error, AgentUnknown):
             return error
@@ -212,7 +221,7 @@ def _choose_gravest(problems: list[KeyopsError]) -> KeyopsError:
 def _has_approved(
     relayed: RelayedKey, request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare]
 ) -> bool:
-    """Whether this agent's newest approval in the vault verifies and releases the same shares already."""
+    """Return whether this agent's newest stored approval is valid, releases the same shares, and allows as much."""
     stored_approvals = relayed["approvals"].get(keys.agent_id, [])
     if not stored_approvals:
         return False
@@ -232,17 +241,19 @@ def _has_approved(
 
 
 def _allows_file(keys: release.AgentKeys, shares: list[approvals.ReleasedShare]) -> bool:
-    """What the approval says of a file: nothing, where no key is from a token."""
+    """Return whether the approval allows a key from a token to be recovered into a file; False for any other key."""
     return keys.allow_file and any(share.wrapped_key for share in shares)
 
 
 def _list_released(share: approvals.ReleasedShare) -> tuple[str, str, bool]:
+    """Return what identifies a released share: its group, its sealed key, and whether it includes a session key."""
     return share.group, share.sealed_key, bool(share.wrapped_key)
 
 
 def _sign(
     request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare], head: LogHead
 ) -> bytes:
+    """Return the agent's signed approval, which releases these shares of one key for one recovery request."""
     approval = approvals.Approval(
         request_id=request_id,
         key_id=key_id,
@@ -256,9 +267,9 @@ def _sign(
 
 
 def _describe_key(records: list[record.Record], request: RecoveryRequest, key_id: str) -> protocol.KeyDescription:
-    """What the key is for, where it was, from the revisions whose shares are released, and where it is to go.
+    """Return a key's usages and original locations from the revisions whose shares are released, and its target.
 
-    The share vouches for the usage. Nothing vouches for the place: it is made fit to be shown, and no more.
+    The share vouches for the usage. Nothing vouches for a location, which is only sanitized for display.
     """
     locations = []
     for revision in records:
@@ -279,6 +290,7 @@ def _make_row(
     problems: list[KeyopsError],
     changed: bool,
 ) -> protocol.ApprovalFacts:
+    """Return the members of a key's result row that describe this agent's approval."""
     return {
         "key_id": key_id,
         "agent": keys.name,

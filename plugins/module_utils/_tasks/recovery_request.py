@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Ask for keys: on the owner's host, make the one-time key, write the request, sign it as the requester.
+"""The host side of recovery_request: generate the ephemeral key on the owner's host, and sign the recovery request.
 
-1. Remove the one-time keys of requests whose time is over.
-2. An open request for the same keys, owner, reason and requester is the request: a second run asks nothing new.
-3. Otherwise make a one-time key (EC P-384) and keep it in the state folder before the request leaves the host. Where
-   keys go into a token, the token makes a second one (token_request_key.py). A one-time ML-KEM key comes from the
-   controller, since this host need not know ML-KEM, and is kept here, since the controller may not live that long.
+1. Remove the ephemeral keys of expired requests.
+2. Reuse a pending request for the same keys, owner, reason and requester, so that a second run requests nothing new.
+3. Otherwise generate an ephemeral key (EC P-384), and store it in the state directory before the request leaves the
+   host. If keys go into a token, the token generates a second one (token_request_key.py). An ephemeral ML-KEM key comes
+   from the controller, because this host may lack ML-KEM. It is stored here, because the controller may be gone by the
+   time of the recovery.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ except ImportError as error:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, protocol.Row]:
-    """See the module's docstring."""
+    """Create and sign a recovery request on the owner's host, or return an equivalent pending one."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     try:
         return _ask(task, state_dir)
@@ -69,6 +70,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, pr
 
 
 def _ask(task: HostTask[protocol.Options], state_dir: str) -> FlowResult[protocol.CreateReply, protocol.Row]:
+    """Load the requester's signing key, and reuse a matching pending recovery request or create a new one."""
     params = task.params
     relay = task.read_relay(protocol.CREATE)
     lock_directory = lock_folder(state_dir, task.check_mode)
@@ -95,7 +97,7 @@ def _ask(task: HostTask[protocol.Options], state_dir: str) -> FlowResult[protoco
 
 @contextlib.contextmanager
 def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[RequestToken | None]:
-    """The token that keys go to (``token_request_key.RequestToken``), or None when all go into files."""
+    """Validate the keys' targets, and log in to the target token; yield None if all keys go into files."""
     token_items = []
     for item in task.params["keys"] or []:
         if item["key"] and reference.is_token(item["key"]):
@@ -108,7 +110,7 @@ def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Re
     if not token_items:
         yield None
         return
-    # Not at the top: a host whose keys go into files loads nothing of tokens.
+    # Imported here, because a host whose keys go into files needs no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import token_request_key
 
     with token_request_key.opened(token_items, lock_folder(state_dir, task.check_mode)) as token:
@@ -116,6 +118,7 @@ def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Re
 
 
 def _read_request(params: protocol.Options, host: str, certificate: bytes) -> RecoveryRequest:
+    """Validate the options, and return the recovery request that they describe, without nonce and ephemeral keys."""
     locations_by_key = {}
     for item in params["keys"] or []:
         key_id = check_id(item["key_id"], "key_id")
@@ -150,6 +153,7 @@ def _read_request(params: protocol.Options, host: str, certificate: bytes) -> Re
 
 
 def _find(state_dir: str, desired: RecoveryRequest, token: RequestToken | None) -> open_requests.OpenRequest | None:
+    """Return an unexpired pending recovery request that is equivalent to ``desired``, or None."""
     now = times.now()
     stored_requests, _problems = open_requests.load_all(state_dir)
     for pending in stored_requests:
@@ -173,7 +177,7 @@ def _is_equivalent(first: RecoveryRequest, second: RecoveryRequest) -> bool:
 
 
 def _warn_of_other_end(reused: RecoveryRequest, desired: RecoveryRequest, expires_in: str) -> list[str]:
-    """A warning when the open request was made for another time than is asked for now."""
+    """Return a warning if a reused recovery request has a different lifetime than ``expires_in``."""
     reused_lifetime = times.parse(reused.expires) - times.parse(reused.created)
     desired_lifetime = times.parse(desired.expires) - times.parse(desired.created)
     if reused_lifetime == desired_lifetime:
@@ -192,6 +196,7 @@ def _make(
     token: RequestToken | None,
     post_quantum_pair: protocol.PostQuantumKeyPair | None,
 ) -> open_requests.OpenRequest:
+    """Generate the ephemeral keys, sign the recovery request, and store it in the state directory."""
     ephemeral_key = ec.generate_private_key(ec.SECP384R1())
     spki = ephemeral_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
@@ -218,6 +223,7 @@ def _make(
 
 
 def _read_certificate(pem_or_path: str, signing_key: object) -> bytes:
+    """Return the requester's DER certificate, after checking that it belongs to ``signing_key`` and allows signing."""
     content = pem_or_path if pem.looks_like_pem(pem_or_path) else safe_files.read_file(pem_or_path, 100_000)
     certificate = read_certificate(content, "signing_certificate", times.now())
     if key_id_of_certificate(certificate) != key_id_of_private_key(signing_key):
@@ -229,6 +235,7 @@ def _read_certificate(pem_or_path: str, signing_key: object) -> bytes:
 def _make_result(
     pending: open_requests.OpenRequest | None, changed: bool, state_dir: str, expiry_warnings: list[str]
 ) -> FlowResult[protocol.CreateReply, protocol.Row]:
+    """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
     _stored, file_problems = open_requests.load_all(state_dir)
     warnings = file_problems + expiry_warnings
     if pending is None:

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a host says of who opened its keys, before it goes into a log that others read.
+"""Validate a host's report of which agents approved a recovery, before it is written to the event log.
 
-A host names a record, a group and agent IDs. They must be those of a record that the vault has, enough of them for the
-group, and the vault must have an approval of each for this request. The names in an event come from that record, each
-with the agent ID beside it, since a name in a record is no more than a claim.
+The host names a revision, a recovery group and agent IDs. The vault must have a revision that lists these agents, they
+must be enough for the group's quorum, and the vault must have an approval of each for this recovery request. The names
+in the event come from that revision. Each is followed by the agent ID, because a name in a record is only a claim.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ _OPENED = {"key_id": str, "record": int, "group": str, "agents": list, "agent_id
 
 
 def list_event_keys(reported: Sequence[object], contents: VaultContents) -> list[tuple[str, str]]:
-    """The pairs of an event, in the order of ``opened``.
+    """Validate a host's report of recovered keys, and return each key ID with its approving agents for the event log.
 
     Args:
-        opened: of a host, a ``UsedKeyRow`` for each key that was opened; not validated yet.
-        known: what the vault has about the keys that were asked for.
+        reported: The host's unvalidated ``UsedKeyRow`` for each recovered key. The result has the same order.
+        contents: What the vault stores about the requested keys.
 
     Raises:
-        FormatError: it says something else, or of another key, or names somebody who is not in the record or has not
+        FormatError: A row is malformed, is about another key, or names an agent who is not in the record or has not
             approved.
     """
     for claim in reported:
@@ -50,13 +50,14 @@ def list_event_keys(reported: Sequence[object], contents: VaultContents) -> list
 
 
 def require_among(reported_ids: Iterable[object], key_ids: Collection[str]) -> None:
-    """Raise FormatError unless all that the host names was asked for."""
+    """Raise FormatError unless every key ID that the host reported is among the requested ``key_ids``."""
     for key_id in reported_ids:
         if not isinstance(key_id, str) or key_id not in key_ids:
             raise FormatError("the host reported a key that was not requested")
 
 
 def _describe(claim: UsedKeyRow, contents: VaultContents) -> str:
+    """Check that the agents whom a host reports are a quorum with stored approvals, and return their names and IDs."""
     key_id = claim["key_id"]
     agent_ids = claim["agent_ids"]
     for group in _list_groups(claim, contents):
@@ -74,7 +75,7 @@ def _describe(claim: UsedKeyRow, contents: VaultContents) -> str:
 
 
 def _list_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGroup]:
-    """The groups that the host may mean."""
+    """Return the recorded recovery groups that have the revision number and group name which the host reported."""
     groups: list[RecordedGroup] = []
     for revision in records.list_valid(contents.revisions[claim["key_id"]]):
         if revision.number == claim["record"]:
@@ -85,7 +86,7 @@ def _list_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGro
 def warn_of_former(
     vault: Vault, reported: Iterable[key_recovery.Row | UsedKeyRow], contents: VaultContents
 ) -> list[str]:
-    """A warning if keys were recovered with shares that a change of agents has replaced."""
+    """Return a warning if keys were recovered with shares that a change of agents has replaced."""
     rows = []
     valid = {}
     for row in reported:

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decisions and holds in the vault.
+"""Store and read quorum decisions and legal holds.
 
-A hold keeps a key's archive from being destroyed. One person places it; it holds until a quorum lifts all holds that
-there were, by a decision. Whoever destroys marks the key first and looks for holds second; whoever places a hold writes
-it first and looks for the mark second. So at the same moment, at least one sees the other, and nothing is destroyed
-that somebody was told is held. A decision to destroy counts no more when there was a hold since: the agents decide
-anew.
+A hold prevents the destruction of an archived key. One person places it, and it applies until a quorum's decision
+releases all holds that existed then.
+
+A destruction first marks the key and then checks for holds; a new hold is first written, and then checks for the
+destruction mark. If the two run at the same time, at least one sees the other, so a key that was reported as held is
+never destroyed. A decision to destroy a key is void if a hold was placed after it: the agents must decide again.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 _HOLD = "keyops-hold/1"
 _HOLD_FIELDS = {"key_id": str, "number": int, "reason": str, "decision_id": str, "created": str}
-#: Approvals of one agent that are looked at: each mends the one before.
+#: How many approvals of one agent are read. A later one replaces an earlier one that is invalid.
 _APPROVALS = 4
 
 
@@ -54,24 +55,24 @@ class Hold(_OptionalHold):
 
 
 def create(vault: Vault, decision_id: str, envelope: bytes, targets: Sequence[Target]) -> None:
-    """Store a decision behind the pages that it names."""
+    """Store the pages that list a decision's target keys, and then the signed decision."""
     pages = decision_statement.write_pages(targets)
     vault.create({paths.decision(canonical.hash_bytes(page)): page for page in pages})
     vault.create({paths.decision(decision_id): envelope})
 
 
 def read(vault: Vault, decision_id: str) -> Decision:
-    """The verified decision.
+    """Read a decision from the vault, and verify its ID and its requester's signature.
 
     Raises:
-        ObjectNotFound: there is none of this ID.
-        RecoveryError, FormatError: it is another one, or its requester did not sign it.
+        ObjectNotFound: The vault has no decision with this ID.
+        RecoveryError, FormatError: The stored decision has another ID, or its requester did not sign it.
     """
     return decision_statement.verify(read_envelope(vault, decision_id), decision_id)
 
 
 def read_envelope(vault: Vault, decision_id: str) -> bytes:
-    """The signed decision, unverified."""
+    """Return a signed decision from the vault without verifying it; raise ObjectNotFound if there is none."""
     path = paths.decision(decision_id)
     objects = vault.read([path])
     if not objects:
@@ -83,7 +84,7 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
 
 
 def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
-    """The targets, a page at a time."""
+    """Yield the keys that a decision is about, one verified page at a time."""
     for digest in decision.pages:
         path = paths.decision(digest)
         objects = vault.read([path])
@@ -93,7 +94,7 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
 
 
 def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping[str, Iterable[Record]]) -> Poll:
-    """The approvals of all agents of these revisions."""
+    """Read a decision's approvals by all agents in these revisions, and return them unverified for ``count_votes``."""
     agent_ids: set[str] = set()
     for revisions in valid.values():
         agent_ids.update(agents_of(revisions))
@@ -110,7 +111,7 @@ def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping
 
 
 def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
-    """Whether there is a revision, and each one has a group that has agreed."""
+    """Return whether there are revisions, and in each a quorum of one recovery group has approved the decision."""
     if not revisions:
         return False
     return all(_has_approving_group(poll, revision) for revision in revisions)
@@ -122,7 +123,7 @@ def _has_approving_group(poll: Poll, revision: Record) -> bool:
 
 
 def describe_missing(poll: Poll, revisions: Sequence[Record]) -> str:
-    """Who has yet to approve, for the first of these revisions that is not decided; any of its groups will do."""
+    """Describe who must still approve a decision, for the first revision without a quorum. Any one group suffices."""
     alternatives = []
     for revision in revisions:
         if not _has_approving_group(poll, revision):
@@ -153,7 +154,7 @@ def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes)
 
 
 def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "") -> None:
-    """Place a hold on each key; with the ID of a decision, lift all that there are."""
+    """Place a legal hold on each key or, with the ID of a decision, record the release of its existing holds."""
     check_reason(reason)
     common = {"format": _HOLD, "reason": reason, "decision_id": decision_id, "created": times.write_time(times.now())}
 
@@ -165,12 +166,12 @@ def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str
 
 
 def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
-    """The holds of each key, oldest first, lifted ones among them."""
+    """Return each key's stored legal holds and their releases, oldest first."""
     return numbered.read(vault, paths.hold, key_ids)
 
 
 def parse_hold(content: bytes) -> Hold:
-    """The members of a hold or release. What cannot be read is a hold."""
+    """Parse a legal hold or a release. An unreadable object counts as a hold."""
     try:
         return cast(Hold, canonical.load_object(content, _HOLD, _HOLD_FIELDS))
     except FormatError:
@@ -178,7 +179,7 @@ def parse_hold(content: bytes) -> Hold:
 
 
 def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Of each key with holds that no quorum has released, their reasons."""
+    """Return the reasons of the legal holds that no quorum has released, by key ID, for the keys that have any."""
     holds_by_key = {}
     releases = []
     for key_id, contents in read_holds(vault, key_ids).items():
@@ -203,7 +204,7 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
 
 
 def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """By key ID the decision, of keys that are marked as destroyed by a quorum and have got no hold since."""
+    """Return the decision IDs, by key ID, of keys that are marked for destruction by a quorum and not held since."""
     marks = destroyed_archives.read_marks(vault, key_ids)
     pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
     decided = _find_decided(vault, "destroy", pairs)
@@ -218,7 +219,10 @@ def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def _find_decided(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
-    """Of pairs of decision ID and key ID, those that a quorum has decided, and how many holds the key had then."""
+    """Return the (decision ID, key ID) pairs that a quorum has approved for this purpose.
+
+    Each pair maps to the number of legal holds that the key had when the decision was requested.
+    """
     keys_by_decision: dict[str, set[str]] = {}
     for decision_id, key_id in pairs:
         keys_by_decision.setdefault(decision_id, set()).add(key_id)

@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The post-quantum layer of approvals: agents put it on, the controller takes it off, so hosts need not know ML-KEM.
+"""Handle the post-quantum layer of approvals. Agents add it and the controller removes it, so hosts need no ML-KEM.
 
-For a request whose keys have the layer in the vault, the controller makes an ML-KEM key. Its public half is in the
-signed request, and its private half on the owner's host. When the keys come back, the controller gets it from there,
-takes the layers off, and relays what is inside beside the signed approvals. Inside is ciphertext to the host's own
-one-time key, and the host compares its digest with what the agent has signed.
+If a requested key's shares have the layer in the vault, the controller generates an ML-KEM key for the recovery
+request. The public key is in the signed request, and the private key is kept on the owner's host. During the recovery,
+the controller fetches the private key, removes the layers, and relays their content with the signed approvals. That
+content is still encrypted to the host's own ephemeral key, and the host compares its digest with the one that the agent
+signed.
 """
 
 from __future__ import annotations
@@ -26,9 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None, list[str]]:
-    """A new ML-KEM key for a request, private and public half, and warnings; None where no share has the layer.
+    """Generate an ML-KEM key pair for a recovery request, if a share of these revisions has a post-quantum layer.
 
-    Nor is there a key where this machine's library knows none. Then approvals have no layer, and the audit counts that.
+    Returns:
+        The key pair or None, and warnings. If this machine's cryptography lacks ML-KEM, there is a warning and no key.
+        The approvals then have no layer, which the audit reports.
     """
     object_paths: set[str] = set()
     for series in revisions.values():
@@ -37,7 +40,7 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None
     if not stored_shares.has_layers(vault, object_paths):
         return None, []
 
-    # Not at the top: many archives have no layers.
+    # Imported here, because the post-quantum modules take about 30 ms to load and many archives have no layers.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
     try:
@@ -54,7 +57,7 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None
 
 
 def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
-    """Whether an approval of one of these keys has the layer."""
+    """Return whether an approval of one of these keys has a post-quantum layer."""
     for relayed in keys.values():
         layers = _list_layered(relayed["approvals"])
         if any(layers):
@@ -63,15 +66,15 @@ def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
 
 
 def take_off(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes) -> dict[str, RelayedKey]:
-    """What the vault has about the keys, with what is inside the layers of their approvals in ``inner``, by digest.
+    """Decrypt the post-quantum layers of the keys' approvals, and return the keys with the contents in ``inner``.
 
     Args:
-        sealed: the request's ML-KEM key, which the host has encrypted with ``secret``.
+        encrypted_key: The recovery request's ML-KEM private key, which the host has encrypted with ``secret``.
 
     Raises:
-        MissingLibrary: this machine's library does not know ML-KEM.
+        MissingLibrary: This machine's cryptography does not support ML-KEM.
     """
-    # Not at the top: many archives have no layers.
+    # Imported here, because the post-quantum modules take about 30 ms to load and many archives have no layers.
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
@@ -95,7 +98,7 @@ def take_off(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes
 
 
 def _list_layered(approvals: Mapping[str, Iterable[str]]) -> Iterator[tuple[str, bytes]]:
-    """Digest and layered message of everything that these approvals release with a layer; nothing is verified."""
+    """Yield the content digest and the ciphertext of each post-quantum layer in these approvals, unverified."""
     for encoded_envelopes in approvals.values():
         envelopes = (canonical.decode(text) for text in encoded_envelopes)
         for approval in Approval.list_unverified(envelopes):

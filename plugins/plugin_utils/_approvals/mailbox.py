@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Letters and their answers in the vault. The objects that a letter's file carries are not stored a second time."""
+"""Store and read the letters to recovery agents, and the agents' replies.
+
+The vault objects that a letter's file carries are not stored a second time.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,7 @@ class LetterFacts(TypedDict):
 
 @dataclass(frozen=True)
 class SentLetter:
-    """A letter, and the last verified answer to it."""
+    """A letter to a recovery agent, and the latest verified reply."""
 
     letter_id: str
     letter: Letter
@@ -51,11 +54,11 @@ class SentLetter:
 
     @property
     def state(self) -> str:
-        """``awaited``, or the outcome of the answer."""
+        """The outcome in the agent's reply, or ``awaited`` if there is no reply."""
         return self.answer.outcome if self.answer else "awaited"
 
     def describe(self) -> LetterFacts:
-        """A row for the status and for the officer."""
+        """Return the letter's recipient, step, date and state, as a row for status reports."""
         return {
             "agent": self.letter.to.name,
             "step": self.letter.step.name,
@@ -66,7 +69,7 @@ class SentLetter:
 
 
 def write_line(row: LetterFacts) -> str:
-    """Such a row in words."""
+    """Return a sentence that describes what a letter asks of its recovery agent, and the reason in a reply."""
     outcome = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
     is_optional = cast(LetterRow, row).get("optional")  # not every caller's rows have this member
     optional = "; no reply is required" if is_optional else ""
@@ -74,7 +77,7 @@ def write_line(row: LetterFacts) -> str:
 
 
 def read_last_round(vault: Vault) -> list[SentLetter]:
-    """The letters that the officer's last run left open."""
+    """Return the letters to recovery agents that were outstanding after the last run of the playbook ``agents``."""
     _number, letter_ids = _read_newest(vault)
     sent_letters = []
     for letter_id in letter_ids:
@@ -85,12 +88,12 @@ def read_last_round(vault: Vault) -> list[SentLetter]:
 
 
 def read_open(vault: Vault) -> list[SentLetter]:
-    """Those of them that are not done since."""
+    """Return the outstanding letters whose recovery agents have not yet replied that the step is done."""
     return [sent for sent in read_last_round(vault) if sent.state != DONE]
 
 
 def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:
-    """None if the vault has never issued it."""
+    """Return a letter to a recovery agent with its latest verified reply, or None if the vault has no such letter."""
     path = paths.letter(letter_id)
     content = vault.read([path]).get(path, b"")
     try:
@@ -109,20 +112,20 @@ def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:
 
 
 def read_answers(vault: Vault, letter: Letter) -> list[bytes]:
-    """The envelopes, oldest first and unverified."""
+    """Return a recovery agent's signed replies to a letter, oldest first and unverified."""
     agent_id = letter.to.agent_id
     path_of = partial(paths.answer, letter.make_id())
     return numbered.read(vault, path_of, [agent_id])[agent_id]
 
 
 def add_answer(vault: Vault, letter: Letter, envelope: bytes) -> None:
-    """Store an answer after the statements that it is about."""
+    """Store a recovery agent's signed reply to a letter. Store the statements that the reply refers to first."""
     path_of = partial(paths.answer, letter.make_id())
     numbered.add(vault, path_of, {letter.to.agent_id: lambda _number: envelope})
 
 
 def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
-    """Make these the open letters; returns whether others were."""
+    """Store a new list of the outstanding letters to recovery agents, and return whether the list has changed."""
     number, current_ids = _read_newest(vault)
     desired_ids = tuple(sorted(letter_ids))
     if desired_ids == current_ids:
@@ -135,7 +138,10 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
 
 
 def _read_newest(vault: Vault) -> tuple[int, tuple[str, ...]]:
-    """The end of the series from 1: a number that somebody claims far ahead stops nothing."""
+    """Return the sequence number and the letter IDs of the latest list of outstanding letters.
+
+    Only consecutive numbers from 1 count, so an attacker who creates a much higher number blocks nothing.
+    """
     listed = set(vault.list("requests/mailbox/"))
     number = 0
     while paths.mailbox(number + 1) in listed:

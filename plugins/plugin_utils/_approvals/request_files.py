@@ -2,10 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Requests to agents who reach no vault, and their approvals back, as files in a folder of the controller.
+"""Exchange recovery requests and approvals as files, with agents who cannot reach the vault.
 
-- A file has all that its agent's machine will ask the vault for: it is noted while the same questions are asked here.
-- Approvals are put into the vault, where everybody who gives keys back looks, and verifies them.
+The files are in a directory on the controller.
+
+- A request file has every object that its agent's machine will read from the vault. The objects are collected by
+  performing the same reads here.
+- Returned approvals are stored in the vault, where every recovery looks for approvals and verifies them.
 """
 
 from __future__ import annotations
@@ -28,18 +31,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import car
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Key ID and agent ID to envelopes.
+#: Signed approvals, by key ID and agent ID.
 _Approvals = dict[tuple[str, str], list[bytes]]
 
 
 def write_requests(source: Vault, request_id: str, key_ids: list[str], directory: str) -> AgentFiles:
-    """Write a file for each agent of these keys; returns the paths, and those of them that are for former agents.
+    """Write a file with the recovery request and the agent's encrypted shares for each agent of these keys.
 
-    Former agents have successors. Their old shares open the keys still, should the successors fail.
+    Former agents get a file too: their old shares can still recover the keys if their successors fail.
+
+    Returns:
+        The paths of all files, and of those that are for former agents.
 
     Raises:
-        OptionError: the folder is no absolute path.
-        FileError: a file cannot be written.
+        OptionError: The directory is not an absolute path.
+        FileError: A file cannot be written.
     """
     _require_absolute(directory)
     vault = RememberingVault(source)
@@ -83,10 +89,10 @@ def _name_agents(revisions: Iterable[Record]) -> set[str]:
 
 
 def read_folder(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[str]]:
-    """The approvals in a directory by file name, and a sentence for each invalid file.
+    """Return a recovery request's approvals in a directory, by file name, and a message for each invalid file.
 
     Raises:
-        OptionError: the directory is not an absolute path, or does not exist.
+        OptionError: The directory is not an absolute path, or does not exist.
     """
     _require_absolute(directory)
     try:
@@ -107,17 +113,23 @@ def read_folder(vault: Vault, request_id: str, directory: str) -> tuple[dict[str
 
 
 def _require_absolute(directory: str) -> None:
+    """Raise OptionError unless the option ``agent_files`` is an absolute path."""
     if not os.path.isabs(directory):
         raise OptionError(f"agent_files: {directory!r} is not an absolute path; begin it with /")
 
 
 def _number(path: str, number: int) -> str:
+    """Return a request file's path with a number before its extension."""
     stem = path[: -len(carried.REQUEST)]
     return f"{stem}-{number}{carried.REQUEST}"
 
 
 def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
-    """Raises FormatError for damaged IDs, too: under another name an approval would never be looked up."""
+    """Return a recovery request's approvals from an agent's file. Their signatures are not verified here.
+
+    Raises:
+        FormatError: The file is damaged. That includes a damaged ID, under which an approval would never be found.
+    """
     objects = carried.load(path)
     try:
         approvals = _read_approvals(objects, request_id)
@@ -134,7 +146,7 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
 
 
 def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals:
-    """Those of this request; a folder may have older ones, too."""
+    """Return this recovery request's approvals among a file's objects. The file may belong to an older request."""
     approvals: _Approvals = {}
     for path, content in sorted(objects.items()):
         parts = path.split("/")  # approvals/<request ID>/<key ID>/<agent ID>/<number>
@@ -148,7 +160,7 @@ def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals
 
 
 def find_new(vault: Vault, request_id: str, approvals: _Approvals) -> _Approvals:
-    """Those that the vault does not have."""
+    """Return the approvals that the vault does not have yet."""
     ids_by_path = {}
     for key_id, agent_id in approvals:
         for path in _list_approval_paths(request_id, key_id, agent_id):
@@ -167,7 +179,7 @@ def find_new(vault: Vault, request_id: str, approvals: _Approvals) -> _Approvals
 
 
 def predict(vault: Vault, request_id: str, new_approvals: _Approvals) -> dict[str, bytes]:
-    """Where ``vault_contents.create_approval`` would put them."""
+    """Return the approvals by the vault paths at which ``vault_contents.create_approval`` would store them."""
     objects: dict[str, bytes] = {}
     for (key_id, agent_id), envelopes in new_approvals.items():
         candidates = _list_approval_paths(request_id, key_id, agent_id)

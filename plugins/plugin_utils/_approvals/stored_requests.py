@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recovery requests in the vault, where anybody with its credential can write: read, and verified by their IDs."""
+"""Read recovery requests from the vault, and verify them against their IDs: any credential holder can write there."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:
-    """The request of this ID, which commits to all that it says.
+    """Read a recovery request, and verify its signature and its ID, which is the digest of its whole content.
 
     Raises:
-        ObjectNotFound: when there is no such request.
-        RecoveryError, FormatError: it has another ID, or its requester did not sign it.
+        ObjectNotFound: The vault has no such request.
+        RecoveryError, FormatError: The stored request has another ID, or its requester did not sign it.
     """
     envelope = read(vault, request_id)
     with _naming(request_id):
@@ -33,7 +33,7 @@ def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:
 
 
 def read(vault: Vault, request_id: str) -> bytes:
-    """The signed request, unverified; raises ObjectNotFound when there is none."""
+    """Return a signed recovery request without verifying it; raise ObjectNotFound if the vault has none."""
     path = paths.request(request_id)
     objects = vault.read([path])
     if not objects:
@@ -43,15 +43,18 @@ def read(vault: Vault, request_id: str) -> bytes:
 
 
 def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
-    """The key IDs in a request, unverified: only to know what to fetch; the agent's machine verifies the request."""
+    """Return the key IDs in an unverified recovery request, only to choose what to fetch; the agent verifies it."""
     with _naming(request_id):
         return list(RecoveryRequest.read_unverified(envelope).key_ids)
 
 
 def require_standing(vault: Vault, envelope: bytes | None, state: host_states.HostState | None = None) -> None:
-    """Raise a refusal for a request that is void, or that a banned key has signed. Others verify it.
+    """Refuse a recovery request if its host is out of service or was rebuilt since, or if a banned key signed it.
 
-    ``state`` is that of its host, if the caller has already required it to be in service.
+    A missing or malformed request is ignored, because other code verifies the request.
+
+    Args:
+        state: The state of the request's host, if the caller has already required the host to be in service.
     """
     try:
         request = RecoveryRequest.read_unverified(envelope or b"")
@@ -69,7 +72,7 @@ def require_standing(vault: Vault, envelope: bytes | None, state: host_states.Ho
 
 
 def _explain_missing(vault: Vault) -> str:
-    """Why there is no such request. The file for an agent has a single one."""
+    """Explain why a recovery request was not found. If the vault is an agent's request file, name the one it has."""
     if not vault.place.startswith("request_file "):
         return "the vault has no such request"
     names = [path.split("/")[1] for path in vault.list("requests/")]
@@ -78,7 +81,7 @@ def _explain_missing(vault: Vault) -> str:
 
 @contextlib.contextmanager
 def _naming(request_id: str) -> Iterator[None]:
-    """For the block that reads a request: a FormatError of it says which one, and the remedy."""
+    """Add the recovery request's ID and a remedy to a FormatError that the block raises."""
     try:
         yield
     except FormatError as error:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault has about keys and a request, fetched in bulk for a machine that verifies all of it itself."""
+"""Fetch in bulk what the vault stores about a recovery request's keys, for a machine that verifies it all itself."""
 
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Approvals of one agent for one key and request that are read: each mends the one before.
+#: How many approvals of one agent are read per key and recovery request. A later one replaces an invalid earlier one.
 MOST_APPROVALS = 16
 _LIFTING = "If the evidence is wrong, a quorum of its agents can unfreeze the key (freeze_lift)"
 
 
 @dataclass(frozen=True)
 class VaultContents:
-    """Everything that the vault has about some keys and a request.
+    """Everything that the vault stores about the keys of a recovery request.
 
     Attributes:
-        keys: by key ID, as a relay carries them.
-        revisions: by key ID, as they were read.
+        keys: By key ID, the objects in the form that is sent to the host.
+        revisions: By key ID, the revisions as they were read, including the invalid ones.
     """
 
     keys: dict[str, RelayedKey]
@@ -45,18 +45,18 @@ class VaultContents:
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A sentence for every object among the records that is none, and was therefore not handed on."""
+        """A warning for each invalid archive record, which is not sent to the host."""
         return describe_problems(self.revisions.values())
 
 
 def read(
     vault: Vault, request_id: str, key_ids: list[str], for_agent: str | None, envelope: bytes | None = None
 ) -> VaultContents:
-    """What a machine needs to know of these keys and this request.
+    """Fetch the records, approvals and freezes of a recovery request's keys, with their shares or sealed keys.
 
     Args:
-        for_agent: name of the agent whose shares are fetched; None: sealed keys are fetched instead.
-        envelope: the request, if the caller has read it already.
+        for_agent: The name of the agent whose shares are fetched. With None, the sealed keys are fetched instead.
+        envelope: The signed recovery request, if the caller has already read it.
     """
     path = paths.request(request_id)
     if not envelope:
@@ -102,7 +102,7 @@ def read(
 
 
 def _find_retired(vault: Vault, all_revisions: Walked) -> dict[str, set[str]]:
-    """By key ID, the former agents whose shares were destroyed. What they approved before is not relayed."""
+    """Return, by key ID, the former agents whose shares were destroyed. Their earlier approvals are not relayed."""
     valid = {key_id: records.list_valid(series) for key_id, series in all_revisions.items()}
     superseded = current_revisions.find_superseded(vault, valid)
 
@@ -133,7 +133,7 @@ def _find_retired(vault: Vault, all_revisions: Walked) -> dict[str, set[str]]:
 
 
 def read_for_agent(vault: Vault, revisions_by_key: Sound, agent: str) -> dict[str, RecordsAndShares]:
-    """By key ID, these revisions and the shares of the agent with this name or ID."""
+    """Return, by key ID, these revisions and the encrypted shares of the agent with this name or ID, in base64."""
     shares = read_shares(vault, revisions_by_key, agent)
     relayed: dict[str, RecordsAndShares] = {}
     for key_id, revisions in revisions_by_key.items():
@@ -142,12 +142,12 @@ def read_for_agent(vault: Vault, revisions_by_key: Sound, agent: str) -> dict[st
 
 
 def encode_records(revisions: Iterable[Record]) -> list[str]:
-    """As a relay carries them."""
+    """Serialize archive records in base64, to send them to a host."""
     return [canonical.encode(record.dump(revision)) for revision in revisions]
 
 
 def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProblem]]) -> tuple[str, ...]:
-    """A sentence for every object among these records that is none."""
+    """Return a warning for each invalid archive record among the revisions of some keys."""
     warnings = []
     for series in revision_series:
         for item in series:
@@ -157,14 +157,14 @@ def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProbl
 
 
 def explain_freeze(freeze: freezes.Frozen | None) -> str | None:
-    """Why a key may not be given back, or None when nothing forbids it."""
+    """Return why a frozen key may not be recovered, or None if it is not frozen or a revision was unfrozen."""
     if freeze is None or freeze.lifted_for:
         return None
     return f"{freeze.reason}. {_LIFTING}"
 
 
 def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[str, dict[str, str]]:
-    """By key ID, the sealed keys of its revisions by their digests, in one bulk read."""
+    """Return the sealed keys of these revisions in base64, by key ID and digest, with one bulk read."""
     sealed_paths: list[str] = []
     for revisions in usable.values():
         sealed_paths.extend(paths.sealed_key(revision.sealed_key) for revision in revisions)
@@ -180,10 +180,12 @@ def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[
 
 
 def read_shares(vault: Vault, usable: dict[str, list[Record]], agent_name: str) -> dict[str, dict[str, str]]:
-    """The agent's shares by key ID. A key whose shares were for another certificate of the agent has none.
+    """Return an agent's encrypted shares in base64, by key ID and digest.
+
+    A key is left out if this credential may not read its shares, because they are for another certificate of the agent.
 
     Raises:
-        VaultForbidden: when there are shares of some keys, and none of any may be read.
+        VaultForbidden: The agent has shares of some keys, but none of them may be read.
     """
     fetched: dict[str, dict[str, str]] = {}
     refusals: list[VaultForbidden] = []
@@ -198,13 +200,13 @@ def read_shares(vault: Vault, usable: dict[str, list[Record]], agent_name: str) 
 
 
 def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dict[str, str]:
-    """The shares of all agents of this name or ID whose shares this credential may read.
+    """Return one key's encrypted shares for all agents with this name or ID, as far as this credential may read them.
 
-    The same name may stand for another agent in another group, or for the certificate that this one had before; a vault
-    server gives each agent ID its own shares only.
+    The same name may belong to another agent in another group, or to this agent's previous certificate. A vault server
+    lets each agent ID read only its own shares.
 
     Raises:
-        VaultForbidden: when there are shares, and none of them may be read.
+        VaultForbidden: There are shares, but none of them may be read.
     """
     paths_by_agent: dict[str, list[str]] = {}
     for agent in records.list_agents(revisions):
@@ -224,6 +226,7 @@ def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dic
 
 
 def _fetch(vault: Vault, object_paths: list[str]) -> dict[str, str]:
+    """Read shares or sealed keys, and return them in base64 by the digest that ends their path."""
     encoded = {}
     for path, content in stored_shares.read(vault, object_paths).items():
         digest = path.rsplit("/", 1)[1]
@@ -232,7 +235,7 @@ def _fetch(vault: Vault, object_paths: list[str]) -> dict[str, str]:
 
 
 def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) -> dict[str, dict[str, list[str]]]:
-    """Per key ID and agent ID the approvals, oldest first, in one bulk read."""
+    """Return a recovery request's approvals in base64, by key ID and agent ID, oldest first, with one bulk read."""
     ids_by_path = {}
     for key_id, agent_ids in agents.items():
         for agent_id in agent_ids:
@@ -249,10 +252,10 @@ def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) 
 
 
 def create_approval(vault: Vault, request_id: str, key_id: str, agent_id: str, envelope: bytes) -> None:
-    """Put an approval into the first free place of its agent.
+    """Store an agent's approval of one key under the first unused sequence number.
 
     Raises:
-        FormatError: there is none left.
+        FormatError: All numbers are used.
     """
     for number in range(1, MOST_APPROVALS + 1):
         created = vault.create({paths.approval(request_id, key_id, agent_id, number): envelope})

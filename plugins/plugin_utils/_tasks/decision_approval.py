@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of decision_approval, on the agent's own machine.
+"""The controller side of decision_approval, which runs on the agent's own machine.
 
-What the agent is shown is computed from the decision's pages and the records, and never from words of the requester,
-except for the reason.
+What the agent is shown is computed from the decision's target keys and from the archive records. The reason is the only
+free text that comes from the requester.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Approve a decision as one agent."""
+    """Approve a decision about archived keys as one agent."""
     vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
     decision_id = check_id(task.params["decision_id"], "decision_id")
     with task.log.refusals_recorded("decide", []):
@@ -50,11 +50,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 class About:
-    """What a decision is about, for the agent to see.
+    """A summary of the keys, owners, holds and agents that a decision affects, for the approving agent to review.
 
     Attributes:
-        agents: by each ID that the records have for this agent, the key ID of its signing key.
-        names: of all agents of these keys.
+        agents: For each agent ID that the records have for the approving agent, the key ID of the signing key.
+        names: The names of all agents of these keys.
     """
 
     def __init__(self, agent_name: str) -> None:
@@ -66,10 +66,10 @@ class About:
         self._former: Counter[str] = Counter()
 
     def add(self, vault: Vault, page: Sequence[Target], purpose: str) -> Sound:
-        """Compare some targets with the vault; returns their revisions in use.
+        """Check some of the decision's target keys against the vault, count them, and return their current revisions.
 
         Raises:
-            RecordMismatch: they are not as the decision says.
+            RecordMismatch: The archive records contradict the decision.
         """
         valid, current = current_revisions.read_revisions(vault, [target.key_id for target in page])
         for reasons in decisions.find_held(vault, current).values():
@@ -95,7 +95,7 @@ class About:
         return current
 
     def show(self) -> protocol.DecisionScope:
-        """As the module returns it."""
+        """Return the number of affected keys: in total, and by key owner, legal hold and former agent."""
         holds = sorted(self._holds.items())
         former = sorted(self._former.items())
         owners = sorted(self._owners.items())
@@ -108,6 +108,7 @@ class About:
 
 
 def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskResult:
+    """Check the decision's target keys, have the agent's approvals signed, and store them in the vault."""
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
 
@@ -166,7 +167,7 @@ def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[st
 
 
 def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
-    """Return an item of ``covered_keys``."""
+    """Return the ID, owner, host and location of a key that the decision covers, sanitized for display."""
     return {
         "key_id": target.key_id,
         "key_owner": show(target.key_owner),
@@ -176,10 +177,11 @@ def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
 
 
 def _count_former(page: Iterable[Target], valid: Sound, current: Sound) -> Counter[str]:
-    """Of how many keys old shares go, by the name of the former agent whom they are for.
+    """Count the keys of which the decision destroys a former agent's share, by the agent's name.
 
     Raises:
-        RecordMismatch: the decision names what is no share of its key. Whoever approved it could not say what goes.
+        RecordMismatch: The decision lists something that is not a share of its key, so the agent could not know what
+            would be destroyed.
     """
     key_counts: Counter[str] = Counter()
     for target in page:
@@ -196,10 +198,10 @@ def _count_former(page: Iterable[Target], valid: Sound, current: Sound) -> Count
 
 
 def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
-    """Count the keys of which each old agent loses a share, by the agent's name.
+    """Count the keys of which each agent loses a share when the decision retires old revisions, by the agent's name.
 
     Raises:
-        RecordMismatch: the decision names something that is neither a sealed key nor a share of its key.
+        RecordMismatch: The decision lists something that is neither a sealed key nor a share of its key.
     """
     key_counts: Counter[str] = Counter()
     for target in page:
@@ -217,13 +219,13 @@ def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
 
 
 def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[Target]) -> set[str]:
-    """Have the agent's machine decrypt each of their shares that the decision names.
+    """Have the agent's machine decrypt each of their shares that the decision lists.
 
     Returns:
-        The IDs under which the agent must not sign: they have such shares, for another encryption key than this one.
+        The agent IDs under which the agent must not sign, because their listed shares are for another encryption key.
 
     Raises:
-        HostFailed: a share cannot be decrypted.
+        HostFailed: A share cannot be decrypted.
     """
     name = task.params["agent"]
     valid = records.read_valid(task.vault, [target.key_id for target in page])
@@ -245,7 +247,7 @@ def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[T
 
 
 def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:
-    """By its digest, the name of each share's agent."""
+    """Return the name of each share's agent, by the share's digest."""
     return {agent.share: agent.name for agent in records.list_agents(revisions)}
 
 
@@ -255,11 +257,11 @@ def _check_layers(
     listed_digests: Set[str],
     purpose: str,
 ) -> None:
-    """See that the agent's machine takes the post-quantum layer off each of its shares that the decision names.
+    """Have the agent's machine decrypt the post-quantum layer of each of their shares that the decision lists.
 
     Raises:
-        HostFailed: it does not.
-        ObjectNotFound: one of them is not in the vault with the layer.
+        HostFailed: A layer cannot be decrypted.
+        ObjectNotFound: The purpose is ``protect``, and the vault lacks one of these shares with its layer.
     """
     agents = list(_list_agents(current))
     own_ids = {agent.agent_id for _key_id, agent in agents if agent.name == task.params["agent"]}
@@ -290,7 +292,7 @@ def _check_layers(
 
 
 def _list_agents(revisions: Mapping[str, Iterable[Record]]) -> Iterator[tuple[str, RecordedAgent]]:
-    """Each agent with the key ID."""
+    """Yield each agent in the revisions of each key, together with the key ID."""
     for key_id, series in revisions.items():
         for agent in records.list_agents(series):
             yield key_id, agent

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Ask the agents of some keys to destroy their archive or the shares without a layer, or to lift a hold."""
+"""The controller side of decision_request: ask the agents of some keys for a decision.
+
+The decision destroys the archived keys, destroys their shares that lack a post-quantum layer, or releases their holds.
+"""
 
 from __future__ import annotations
 
@@ -30,12 +33,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replac
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Keys whose records are read at once.
+#: How many keys' records are read at once.
 _KEYS = 500
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Make a decision, which counts when a quorum has approved it."""
+    """Sign and store a decision about archived keys, which takes effect when a quorum has approved it."""
     params = task.params
     purpose = params["purpose"]
     key_ids, warnings = _choose_keys(task)
@@ -76,6 +79,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
+    """Return the decision's entry for each key: its owner, the affected sealed keys or shares, and its hold count."""
     targets: list[Target] = []
     share_finder = NamedShares(vault) if purpose == "protect" else None
     for start in range(0, len(key_ids), _KEYS):
@@ -95,10 +99,10 @@ def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Ta
 
 
 def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
-    """The keys, and a warning about those of the owner that the decision cannot be about.
+    """Return the IDs of the keys that the decision covers, and a warning if some of the owner's keys are left out.
 
     Raises:
-        OptionError: it cannot be about a key that was named.
+        OptionError: The decision cannot cover a key that ``keys`` lists, or any of the owner's keys.
     """
     listed_ids = task.params["keys"]
     owner = task.params["key_owner"]
@@ -122,7 +126,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
 
 
 def _find_reasons_against(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
-    """Why some of the keys can neither be destroyed, nor their holds be lifted."""
+    """Return, by key ID, why the decision cannot cover a key: it is destroyed, is held, or has no hold to release."""
     purpose = task.params["purpose"]
     held = decisions.find_held(task.vault, key_ids)
     if purpose == "lift_hold":
@@ -138,11 +142,12 @@ def _find_reasons_against(task: ControllerTask[protocol.Options], key_ids: Seque
 
 
 def _list_open(vault: Vault) -> list[str]:
-    """Every key that opens without a post-quantum key; and the others of which shares can go, which some may share a
-    statement with.
+    """Return the IDs of the keys that can be recovered without a post-quantum key, or have shares left to destroy.
+
+    The latter are included because one stored statement may contain shares of both kinds of key.
 
     Raises:
-        ObjectNotFound: there is none that opens so.
+        ObjectNotFound: No key can be recovered without a post-quantum key.
     """
     coverage = layer_coverage.Coverage(vault)
     share_finder = NamedShares(vault)

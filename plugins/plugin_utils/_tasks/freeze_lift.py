@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of freeze_lift, which runs on the agent's own machine like an approval."""
+"""The controller side of freeze_lift, which runs on the agent's own machine."""
 
 from __future__ import annotations
 
@@ -29,17 +29,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
-#: Signed lifts by agent ID.
+#: The signed approvals to unfreeze a key, by agent ID.
 _Lifts = Mapping[str, Sequence[bytes]]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Sign, as one agent, that a key's freezes no longer hold."""
+    """Approve, as one agent, that a frozen key may be recovered again."""
     vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
     return add_warnings(_lift(task), vault_warnings)
 
 
 def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Have the agent's approval to unfreeze a key signed, store it, and report which revisions are now unfrozen."""
     key_id = check_id(task.params["key_id"], "key_id")
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
     with task.log.refusals_recorded("lift", [key_id]):
@@ -64,7 +65,7 @@ def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
         reply = task.call(protocol.LIFT, relay)
 
     if not task.check_mode and reply.relay["lifts"]:
-        # The event comes first, as with an approval.
+        # The event comes first: an interruption leaves one event too many, never an approval without its event.
         detail = f"freezes {freeze_id}: {task.params['reason']}"
         task.log.write("lift", "success", [(key_id, f"agent {task.params['agent']}")], detail)
         _create(task.vault, key_id, freeze_id, reply.relay["lifts"])
@@ -85,6 +86,7 @@ def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_lifts(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _Lifts:
+    """Return the stored, unverified approvals to unfreeze a key, for all agents in these revisions."""
     agent_ids = freezes.agents_of(valid)
     return freezes.read_lifts(vault, {key_id: freeze_id}, {key_id: agent_ids})[key_id]
 
@@ -98,6 +100,7 @@ def _encode_approvals(approvals: _Lifts) -> dict[str, list[str]]:
 
 
 def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSigners]:
+    """Return, for each recovery group of each revision, the agents who have validly approved unfreezing the key."""
     signers: list[protocol.GroupSigners] = []
     for revision in valid:
         for group in revision.groups:
@@ -109,10 +112,10 @@ def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSig
 
 
 def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]) -> None:
-    """Store the lifts under every ID of the agent that this credential is for.
+    """Store the approvals to unfreeze a key, under each of the agent's IDs that this credential may write for.
 
     Raises:
-        VaultForbidden: when it is for none of them.
+        VaultForbidden: The credential belongs to none of these IDs.
     """
     refusals: list[VaultForbidden] = []
     for agent_id, encoded_approval in signed.items():
@@ -125,6 +128,7 @@ def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]
 
 
 def _create_lift(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
+    """Store one approval to unfreeze a key under the agent's first unused sequence number."""
     for number in range(1, freezes.MOST_LIFTS + 1):
         created = vault.create({paths.lift(key_id, freeze_id, agent_id, number): envelope})
         if created:

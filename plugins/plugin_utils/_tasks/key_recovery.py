@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_recovery: carries sealed keys and approvals from the vault to the owner's host.
+"""The controller side of key_recovery: relay sealed keys and approvals from the vault to the owner's host.
 
-It verifies nothing that the host must be able to rely on: the host verifies what it gets itself, because this
-controller and its vault may lie.
+The host does not rely on any check here. It verifies what it receives, because the controller and the vault may be
+compromised.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _QUORUM_MEMBERS = ("key_id", "record", "group", "agents", "agent_ids")
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Give recovered keys back to the owner's host."""
+    """Recover the approved keys on the owner's host, log the recovery, and close the recovery request."""
     request_id = check_id(task.params["request_id"], "request_id")
     items = _make_items(task, request_id)
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
@@ -68,7 +68,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             event_keys = _list_event_keys(reply.results, reply.relay["unclosed"], contents)
     if event_keys:
         task.log.write("recover", "success", event_keys, f"request {request_id}")
-        # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
+        # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
         task.call(CLOSE, None, keys=items)
 
     warnings = approving_agents.warn_of_former(task.vault, reply.results, contents)
@@ -89,9 +89,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def take_approval_files(
     task: ControllerTask[_OptionsT], request_id: str
 ) -> tuple[ControllerTask[_OptionsT], list[str]]:
-    """Put the approvals that agents sent as files into the vault; a sentence for each file that is none.
+    """Store in the vault the approvals that agents sent as files (the option ``agent_files``).
 
-    The task that is returned has a vault with them, in check mode, too.
+    Returns:
+        A task whose vault shows these approvals, even in check mode, and a message for each invalid file.
     """
     directory = task.params["agent_files"]
     if not directory:
@@ -117,7 +118,7 @@ def take_approval_files(
 
 
 def remove_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
-    """Remove the post-quantum layer of approvals with the key that the host has kept (layered_approvals.py)."""
+    """Decrypt the post-quantum layers of approvals with the ML-KEM key that the host kept (layered_approvals.py)."""
     if not layered_approvals.has_layers(keys):
         return keys
 
@@ -131,7 +132,10 @@ def remove_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> 
 
 @contextlib.contextmanager
 def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
-    """A missing quorum names the unusable approval files first: waiting for their agents would not help."""
+    """If the block fails for lack of a quorum, list the damaged approval files at the start of the error message.
+
+    Waiting for the agents who sent these files would not help.
+    """
     try:
         yield
     except HostFailed as error:
@@ -142,9 +146,9 @@ def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
 
 
 def _make_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:
-    """The items of ``keys``, and one for each further key of the request when there is a folder for them.
+    """Return the items of ``keys`` and, if ``into`` is set, an item for each other key of the recovery request.
 
-    The request is verified against its ID, so a vault cannot shorten it; the host compares with its own copy, too.
+    The request is verified against its ID, so the vault cannot omit a key. The host also compares with its own copy.
     """
     items = list(task.params["keys"] or [])
     into = task.params["into"]
@@ -179,10 +183,13 @@ def _make_items(task: ControllerTask[protocol.Options], request_id: str) -> list
 def _list_event_keys(
     rows: Sequence[protocol.Row], unclosed: Sequence[str], contents: VaultContents
 ) -> list[tuple[str, str]]:
-    """The pairs of the event: each key that is back and not yet noted as such, and who opened it.
+    """Return each recovered key that is not in the event log yet, with the agents who approved its recovery.
+
+    Args:
+        unclosed: The IDs of the keys that the host has recovered, but not yet recorded in its pending request.
 
     Raises:
-        FormatError: the host says what cannot be.
+        FormatError: The host's report does not match the vault.
     """
     approving_agents.require_among(unclosed, contents.keys)
     claims = []
@@ -196,7 +203,7 @@ def _list_event_keys(
 
 
 def _require_all_back(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], result: TaskResult) -> None:
-    """Fail the task when a key did not open; the others are back by now, and the result has all of them."""
+    """Fail the task if a key was not recovered. The other keys are already written, and the result lists all keys."""
     key_ids = []
     refusals = []
     for row in rows:

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of lost_key_info: what belongs on a host, compared with what lies there.
+"""The controller side of lost_key_info: compare the keys that are expected on a host with those that it has.
 
-1. The vault says which archived key belongs at each place (places.py).
-2. The host looks at these places, and at those that only its receipts know.
-3. Where a named place has its key, or none belongs there, all records say which other keys the host archived from
-   there: somebody who asks for a lost key may mean an earlier one.
+1. The vault states which archived key is expected at each key location (places.py).
+2. The host inspects these locations, and those that only its receipts name.
+3. If a requested location has a readable key, or no key is expected there, all records are searched for other keys that
+   the host archived from there. An operator who asks for a lost key may mean an earlier one.
 
 A host's former name is given, or inferred from the key owner or the host's receipts. A host that is still in the
-inventory is never inferred: its keys would be copied to a second machine, on the word of that machine.
+inventory is never inferred: its keys would be copied to a second machine, only because that machine claims them.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of lost_key_info."""
+    """Report for each key location on a host whether its archived key is present, lost, unreadable or replaced."""
     has_requested_locations = task.params["places"] is not None
     items_by_location = {places.normalize(item["key"]): item for item in task.params["keys"]}
     expected, locations, reply = _look(task, items_by_location)  # 1, 2
@@ -89,7 +89,14 @@ def _build_rows(
 def _look(
     task: ControllerTask[protocol.Options], items_by_location: Mapping[str, protocol.KeyItem]
 ) -> tuple[places.Expected, list[str], _Reply]:
-    """What belongs on the host, the key references that it has inspected, and its reply."""
+    """Have the host inspect the requested key locations or, by default, all at which a key is expected.
+
+    Args:
+        items_by_location: The items of ``keys``, which supply passphrases and PINs, by normalized key location.
+
+    Returns:
+        The expected key IDs by location, the inspected locations, and the host's reply.
+    """
     requested = task.params["places"]
     candidates = items_by_location if requested is None else requested
     declared = list(dict.fromkeys(candidates))  # without duplicates
@@ -117,6 +124,7 @@ def _look(
 
 
 def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
+    """Return a key location's ``state``, by comparing what the host found there with the expected key ID."""
     if key_id is None:
         return "unknown"
     if not row["exists"]:
@@ -129,7 +137,7 @@ def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
 
 
 def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, list[str]]:
-    """By place, the keys that the host archived from there, the latest first."""
+    """Return the IDs of the keys that a host archived from each of these locations, latest first. Reads all records."""
     times_by_location: dict[str, dict[str, str]] = {}
     for revision in records.walk_all(vault):
         if revision.host != host:
@@ -145,7 +153,7 @@ def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, lis
 
 
 def _write_text(row: protocol.KeyDescription, host: str, expected: places.Expected) -> str:
-    """What there is to know before somebody asks for the key, and what is in the way."""
+    """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it."""
     if row["state"] == "unknown":
         suggestion = suggest(row["key"], expected)
         return (
@@ -177,6 +185,7 @@ def _write_text(row: protocol.KeyDescription, host: str, expected: places.Expect
 
 
 def _describe(revisions: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:
+    """Return a key's owner, usage, algorithm, archive dates and certificates; all are empty without a valid record."""
     valid = records.list_valid(revisions)
     if not valid or key_id is None:
         return {
@@ -204,11 +213,11 @@ def _describe(revisions: Iterable[records.RevisionOrProblem], key_id: str | None
 
 
 def _find_expected(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
-    """What belongs on the host under its present and its former name.
+    """Return the key IDs that the vault expects on the host, by key location, under its current and its former name.
 
     Raises:
-        ObjectNotFound: the vault does not know ``former_host``.
-        OptionError: several former hosts match the key owner.
+        ObjectNotFound: The vault does not know ``former_host``.
+        OptionError: Several former hosts match the key owner.
     """
     current = places.find_expected(task.vault, task.host)
     former_host = task.params["former_host"]
@@ -230,7 +239,7 @@ def _find_expected(task: ControllerTask[protocol.Options], declared: Collection[
 
 
 def _accept_receipted(task: ControllerTask[protocol.Options], receipted: Mapping[str, str]) -> places.Expected:
-    """What the receipts expect, except for keys of other hosts in the inventory."""
+    """Return the key IDs that the host's receipts expect, except for keys archived by other hosts in the inventory."""
     revisions_by_key = records.read_valid(task.vault, receipted.values())
     other_hosts = set(task.hosts) - {task.host}
     accepted = {}
@@ -242,7 +251,7 @@ def _accept_receipted(task: ControllerTask[protocol.Options], receipted: Mapping
 
 
 def _describe_unknown(task: ControllerTask[protocol.Options]) -> str | None:
-    """A message if the vault has no record from the task's host, or None."""
+    """Return a message that suggests similar names if the vault has no record from the task's host, or else None."""
     owners_by_host = _read_owners(task.vault)
     if task.host in owners_by_host:
         return None
@@ -266,6 +275,10 @@ def _describe_unknown(task: ControllerTask[protocol.Options]) -> str | None:
 
 
 def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
+    """Infer the host's former name from the key owner, and return the key IDs that are expected under that name.
+
+    The former host must have left the inventory, and must have archived a key from one of the ``declared`` locations.
+    """
     owner = task.params["key_owner"]
     owners_by_host = _read_owners(task.vault)
     if task.host in owners_by_host:
@@ -291,7 +304,7 @@ def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[
 
 
 def _read_owners(vault: Vault) -> dict[str, set[str]]:
-    """By host name, the owners of the keys that it archived. Reads every record."""
+    """Return the owners of the keys that each host archived, by host name. Reads all records."""
     owners: dict[str, set[str]] = {}
     for revision in records.walk_all(vault):
         owners.setdefault(revision.host, set()).add(revision.key_owner)

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of recovery_approval, on the agent's own machine.
+"""The controller side of recovery_approval, which runs on the agent's own machine.
 
-It verifies nothing that the agent must be able to rely on: the host's half does, because the vault may lie.
+The agent does not rely on any check here. The host side verifies everything, because the vault may be compromised.
 """
 
 from __future__ import annotations
@@ -29,12 +29,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Give one agent's approval."""
+    """Approve a recovery request as one agent."""
     vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
     return add_warnings(_approve(task), vault_warnings)
 
 
 def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Fetch the recovery request and the agent's shares, have the approvals signed, and store them in the vault."""
     request_id = check_id(task.params["request_id"], "request_id")
     agent_name = task.params["agent"]
     with task.log.refusals_recorded("approve", []):
@@ -67,7 +68,7 @@ def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _call(
     task: ControllerTask[protocol.Options], relay: protocol.ApproveRequest, contents: vault_contents.VaultContents
 ) -> HostReply[protocol.ApproveReply, protocol.Row]:
-    """Approve; if no record has an agent of this name, the error gets the nearest one."""
+    """Have the host side sign the approvals. If no record has the agent's name, suggest a similar one in the error."""
     try:
         return task.call(protocol.APPROVE, relay)
     except HostFailed as error:

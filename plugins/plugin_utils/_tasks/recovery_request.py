@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of recovery_request: who asks for which keys, and the request in the vault.
+"""The controller side of recovery_request: choose the keys, and store the signed recovery request in the vault.
 
-Read: the records and freezes of the keys. Without ``keys`` these are all keys that the vault has of the owner. Decide:
-which of them can be asked for. Write: the host makes and signs the request; then the event, the request, and the files
-for agents who reach no vault.
+1. Read the keys' records and freezes. Without ``keys``, these are all of the owner's archived keys.
+2. Decide which of them can be requested.
+3. Have the host create and sign the request.
+4. Write the event, the request, and the files for agents who cannot reach the vault.
 """
 
 from __future__ import annotations
@@ -49,17 +50,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Keys without a sound record that are named when an owner's history is asked for.
+#: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
 _MOST_UNKNOWN = 20
 
 
 @dataclass(frozen=True)
 class ArchivedKeys:
-    """What the vault has about keys that somebody asks for.
+    """What the vault stores about the requested keys.
 
     Attributes:
-        revisions: by key ID.
-        frozen: by key ID, why a key may not be given back.
+        revisions: The revisions, by key ID.
+        frozen: The reason why a key may not be recovered, by key ID.
     """
 
     revisions: Walked = field(repr=False)
@@ -67,7 +68,7 @@ class ArchivedKeys:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Make a recovery request on the owner's host and put it into the vault."""
+    """Create a recovery request on the owner's host, and store it in the vault."""
     items = task.params["keys"]
     archived = None
     warnings: list[str] = []
@@ -125,12 +126,13 @@ def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list
 
 
 def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """With those whose destruction is unfinished, or was undone by a restored backup."""
+    """Return the IDs of the destroyed keys, even if their destruction is unfinished or a restored backup undid it."""
     marked = destroyed_archives.find_marked(vault, key_ids)
     return destroyed_archives.find(vault, marked).union(decisions.find_condemned(vault, marked))
 
 
 def _read(vault: Vault, key_ids: Iterable[str], revisions: Walked) -> ArchivedKeys:
+    """Read the keys' freezes, and return the revisions with the reason why each frozen key may not be recovered."""
     reasons = {}
     for key_id, freeze in freezes.find_frozen(vault, key_ids, revisions).items():
         reason = explain_freeze(freeze)
@@ -142,11 +144,11 @@ def _read(vault: Vault, key_ids: Iterable[str], revisions: Walked) -> ArchivedKe
 def choose_keys(
     key_owner: str, history: KeyHistory, frozen: Mapping[str, str], destroyed: Collection[str] = ()
 ) -> tuple[list[str], list[str]]:
-    """The keys of an owner that can be asked for, and a sentence for each that is left out or may be the owner's.
+    """Return the IDs of an owner's recoverable keys, and warnings about keys that are left out or have no known owner.
 
     Raises:
-        ObjectNotFound: there is none.
-        FrozenRefused: all are frozen, or were destroyed.
+        ObjectNotFound: The owner has no archived key.
+        FrozenRefused: All of the owner's keys are frozen or destroyed.
     """
     if not history.revisions:
         raise ObjectNotFound(history.explain_unknown(key_owner))
@@ -169,10 +171,10 @@ def choose_keys(
 
 
 def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedKeys) -> None:
-    """Raise unless each key has a record of this owner, and none is frozen.
+    """Check that each key is archived for this owner, and that none is frozen.
 
     Raises:
-        FrozenRefused, ObjectNotFound, RecordMismatch: a key cannot be asked for.
+        FrozenRefused, ObjectNotFound, RecordMismatch: A key is frozen, has no record, or has another owner.
     """
     key_ids = list(key_ids)
     for key_id in key_ids:
@@ -192,9 +194,10 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
 
 
 def _write(task: ControllerTask[protocol.Options], key_ids: list[str], envelope: str, result: TaskResult) -> TaskResult:
+    """Log and store a new recovery request, write the files for offline agents, and return the updated result."""
     request_id = cast(protocol.ReturnValues, result)["request_id"]
     path = paths.request(request_id)
-    # Checked on every run: a kill may have come between the host's half and this one.
+    # This is checked on every run, because an earlier one may have been interrupted after the host's step.
     if not task.vault.exists([path]):
         # The event comes first: an interruption leaves one event too many, never a request without its event.
         event_keys = [(key_id, "") for key_id in key_ids]
