@@ -22,9 +22,9 @@ PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 #: Rank of the layers in module_utils, by the first part of the name behind it; a file imports its own rank and lower
 #: ones.
 HOST_LAYERS = [
+    ["_protocol"],
     ["_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets"],
     ["_predictions", "_platform"],
-    ["_protocol"],
     ["_model", "_host_task"],
     ["_formats"],
     ["_fs"],
@@ -81,7 +81,6 @@ SUBJECTS = [
     "_escrow",
     "_copies",
     "_keys",
-    "_recovery",
     "_status",
     "_audit",
     "_report",
