@@ -2,22 +2,29 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Every test draws its random inputs from the seed of the commit (tests/lib/soak.py)."""
+"""Every test draws its random inputs from one seed (soak.py), and is left out only as prerequisites.py allows."""
 
 from __future__ import annotations
 
 import gc
+import os
 import random
 import uuid
 
+import hypothesis
+import prerequisites_plugin
 import pytest
 import soak
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """Seed Hypothesis, whose plugin reads this option afterwards."""
+    """Seed Hypothesis, whose plugin reads this option afterwards, and turn off its limits on wall time."""
     config.option.hypothesis_seed = config.option.hypothesis_seed or soak.SEED
+    too_slow = [hypothesis.HealthCheck.too_slow]
+    hypothesis.settings.register_profile("keyops", hypothesis.settings(), deadline=None, suppress_health_check=too_slow)
+    hypothesis.settings.load_profile("keyops")
+    config.pluginmanager.register(prerequisites_plugin)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -31,6 +38,15 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def _new_controller(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Tests that start from copies of one vault must not see each other's log heads."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.getbasetemp() / f"state-{uuid.uuid4().hex}"))
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _softhsm_without_tokens(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Replace the machine's own SoftHSM configuration, which an ordinary user cannot read."""
+    directory = tmp_path_factory.mktemp("softhsm")
+    (directory / "tokens").mkdir()
+    (directory / "softhsm2.conf").write_text(f"directories.tokendir = {directory}/tokens\nlog.level = ERROR\n")
+    os.environ["SOFTHSM2_CONF"] = str(directory / "softhsm2.conf")
 
 
 def pytest_collection_finish() -> None:

@@ -1,0 +1,234 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What tests require of the machine, and the list of what was left out for lack of it.
+
+A test or stage is left out only for a prerequisite of this table, never because it failed. With ``CI=true`` or in
+``make test-all``, a missing prerequisite is a failure. Tests use ``require`` or the marker ``needs``
+(prerequisites_plugin.py); stages use tests/tools/needs, which runs before any environment exists.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from functools import cache, partial
+from pathlib import Path
+
+CHECKOUT = Path(__file__).resolve().parents[2]
+#: The exit status with which the scripts in tests/tools report that something is not available.
+UNAVAILABLE = 3
+#: What the SSH test hosts require.
+FLEET = ("root", "debootstrap", "iproute2", "openssh-client")
+
+_LIBRARIES = "/usr/lib/x86_64-linux-gnu"
+_FROM_CONDA_FORGE = "install micromamba or run `make conda-forge`"
+# Some tests replace the PATH to hide programs from the collection.
+_PATH = os.environ.get("PATH", os.defpath)
+
+#: Debian packages, with the programs and the files (absolute paths) that the tests use.
+PACKAGES = {
+    "chromium": ("chromium",),
+    "cron": ("cron",),
+    "curl": ("curl",),
+    "dbus": ("dbus-daemon", "dbus-send"),
+    "debootstrap": ("debootstrap",),
+    "fdisk": ("fdisk",),
+    "fuse3": ("fusermount3", "/dev/fuse"),
+    "gcc": ("gcc",),
+    "gnutls-bin": ("certtool", "p11tool"),
+    "gpg": ("gpg", "gpgconf"),
+    "gpg-agent": ("gpg-agent",),
+    "gpgsm": ("gpgsm",),
+    "iproute2": ("ip",),
+    "libc6-dev": ("/usr/include/stdlib.h",),
+    "libemail-outlook-message-perl": ("msgconvert",),
+    "libgsf-bin": ("gsf",),
+    "libnss3": (f"{_LIBRARIES}/libsoftokn3.so",),
+    "libnss3-tools": ("certutil", "cmsutil", "pk12util"),
+    "libtpm2-pkcs11-1": (f"{_LIBRARIES}/pkcs11/libtpm2_pkcs11.so",),
+    "libtss2-tcti-swtpm0": (f"{_LIBRARIES}/libtss2-tcti-swtpm.so.0",),
+    "libtss2-tcti-tabrmd0": (f"{_LIBRARIES}/libtss2-tcti-tabrmd.so.0",),
+    "ntfs-3g": ("mkntfs", "ntfs-3g", "ntfsdecrypt"),
+    "opencryptoki": ("pkcsslotd", f"{_LIBRARIES}/pkcs11/libopencryptoki.so"),
+    "openjdk-17-jre-headless": ("keytool",),
+    "opensc": ("pkcs11-tool", "pkcs15-init"),
+    "opensc-pkcs11": (f"{_LIBRARIES}/opensc-pkcs11.so",),
+    "openssh-client": ("ssh", "ssh-keygen"),
+    "pcscd": ("pcscd",),
+    "pebble": ("pebble", "pebble-challtestsrv"),
+    "procps": ("pgrep", "pkill"),
+    "pst-utils": ("readpst",),
+    "putty-tools": ("puttygen",),
+    "ripgrep": ("rg",),
+    "shellcheck": ("shellcheck",),
+    "softhsm2": ("softhsm2-util", "/usr/lib/softhsm/libsofthsm2.so"),
+    "sqlite3": ("sqlite3",),
+    "ssss": ("ssss-combine",),
+    "swtpm": ("swtpm",),
+    "systemd": ("systemd-analyze",),
+    "tcpdump": ("tcpdump",),
+    "tpm2-abrmd": ("tpm2-abrmd",),
+    "vsmartcard-vpcd": ("/usr/lib/pcsc/drivers/serial/libifdvpcd.so",),
+    "ykcs11": (f"{_LIBRARIES}/libykcs11.so.2",),
+    "zstd": ("zstd",),
+}
+#: Debian packages that provide modules, with a command that loads them.
+MODULE_PACKAGES = {
+    "libemail-address-perl": ("perl", "-MEmail::Address", "-e", ""),
+    "perl": ("perl", "-MDigest::SHA", "-MJSON::PP", "-e", ""),
+    "python3-cryptography": ("/usr/bin/python3", "-c", "import cryptography"),
+    "python3.11-venv": ("/usr/bin/python3.11", "-c", "import ensurepip"),
+}
+
+
+@dataclass(frozen=True)
+class Prerequisite:
+    """Something that a machine may lack."""
+
+    description: str
+    remedy: str
+    detect: Callable[[], bool]
+
+
+def is_installed(item: str) -> bool:
+    """Return whether a program is on the PATH, or an absolute path exists."""
+    if os.path.isabs(item):
+        return os.path.exists(item)
+    return shutil.which(item, path=_PATH) is not None
+
+
+def _are_installed(items: Iterable[str]) -> bool:
+    return all(is_installed(item) for item in items)
+
+
+def _succeeds(*command: str) -> bool:
+    program = shutil.which(command[0], path=_PATH)
+    if program is None:
+        return False
+    return subprocess.run([program, *command[1:]], capture_output=True, check=False).returncode == 0
+
+
+def _is_root() -> bool:
+    return os.geteuid() == 0
+
+
+def _can_create_namespaces() -> bool:
+    return _is_root() or _succeeds("unshare", "--map-root-user", "--mount", "--net", "true")
+
+
+def _ask_tool(name: str, argument: str) -> bool:
+    """Return whether a script in tests/tools finds something. An error of the script is raised."""
+    result = subprocess.run([CHECKOUT / "tests/tools" / name, argument], stdout=subprocess.DEVNULL, check=False)
+    if result.returncode == UNAVAILABLE:
+        return False
+    result.check_returncode()
+    return True
+
+
+def _has_conda_program(pattern: str) -> bool:
+    """Return whether a program is below .build/, or can be installed there from conda-forge."""
+    return any((CHECKOUT / ".build").glob(pattern)) or _ask_tool("conda-forge", "--available")
+
+
+def _has_actionlint() -> bool:
+    return is_installed("actionlint") or _has_conda_program("actionlint-*/bin/actionlint")
+
+
+def _has_hashicorp_vault() -> bool:
+    return bool(os.environ.get("KEYOPS_HASHICORP_VAULT")) or _has_conda_program("servers/vault-*/bin/vault")
+
+
+_OTHERS = {
+    "root": Prerequisite("root", "run the tests as root", _is_root),
+    "namespaces": Prerequisite(
+        "user namespaces", "allow unprivileged user namespaces, or run the tests as root", _can_create_namespaces
+    ),
+    "actionlint": Prerequisite("actionlint", f"put it on the PATH, or {_FROM_CONDA_FORGE}", _has_actionlint),
+    "hashicorp-vault": Prerequisite(
+        "HashiCorp Vault", f"set KEYOPS_HASHICORP_VAULT=/path/to/vault, or {_FROM_CONDA_FORGE}", _has_hashicorp_vault
+    ),
+}
+
+
+def look_up(name: str) -> Prerequisite:
+    """Return a prerequisite: a Debian package, ``python-VERSION``, ``openssl-VERSION``, or a key of ``_OTHERS``."""
+    if name in PACKAGES:
+        items = PACKAGES[name]
+        return Prerequisite(", ".join(items), f"apt-get install {name}", partial(_are_installed, items))
+    if name in MODULE_PACKAGES:
+        return Prerequisite(name, f"apt-get install {name}", partial(_succeeds, *MODULE_PACKAGES[name]))
+    product, dummy, version = name.partition("-")
+    if product == "python":
+        remedy = f"put python{version} on the PATH, or {_FROM_CONDA_FORGE}"
+        return Prerequisite(f"Python {version}", remedy, partial(_ask_tool, "find-python", version))
+    if product == "openssl":
+        program = f"{name}/bin/openssl"
+        remedy = f"link it to .build/{program}, or {_FROM_CONDA_FORGE}"
+        return Prerequisite(f"OpenSSL {version}", remedy, partial(_has_conda_program, program))
+    return _OTHERS[name]
+
+
+@cache
+def is_available(name: str) -> bool:
+    return look_up(name).detect()
+
+
+def explain_missing(names: Iterable[str]) -> str | None:
+    """Return the first missing prerequisite with its remedy, or None if all are available."""
+    # A misspelt name is an error even if an earlier prerequisite is missing.
+    prerequisites = {name: look_up(name) for name in names}
+    for name, prerequisite in prerequisites.items():
+        if not is_available(name):
+            return f"Requires {prerequisite.description}. Remedy: {prerequisite.remedy}"
+    return None
+
+
+def require(*names: str) -> None:
+    """Leave out the current test unless all these prerequisites are available."""
+    reason = explain_missing(names)
+    if reason is not None:
+        import pytest  # tests/tools/needs runs without it
+
+        pytest.skip(reason)
+
+
+def is_everything_required() -> bool:
+    """Return whether leaving something out is a failure."""
+    return "true" in (os.environ.get("CI"), os.environ.get("KEYOPS_TEST_ALL"))
+
+
+def record_left_out(kind: str, name: str, reason: str) -> None:
+    """Append a ``test`` or a ``stage`` to the file that KEYOPS_LEFT_OUT names, if it is set."""
+    path = os.environ.get("KEYOPS_LEFT_OUT")
+    if path:
+        with open(path, "a", encoding="utf-8") as file:
+            file.write(f"{kind}\t{name}\t{reason}\n")  # one short write, so that parallel stages do not mix
+
+
+def summarize_left_out(records: Iterable[str]) -> str:
+    """Group the lines of that file by reason. A test that several stages left out counts once."""
+    stages: dict[str, list[str]] = defaultdict(list)
+    test_files: dict[str, Counter[str]] = defaultdict(Counter)
+    for record in sorted(set(records)):
+        kind, name, reason = record.split("\t")
+        if kind == "stage":
+            stages[reason].append(name)
+        else:
+            test_files[reason][name.partition("::")[0]] += 1
+
+    lines = []
+    for reason in sorted(stages.keys() | test_files.keys()):
+        lines.append(reason)
+        for stage in stages[reason]:
+            lines.append(f"    stage {stage}")
+        if test_files[reason]:
+            lines.append(f"    {sum(test_files[reason].values())} test(s):")
+        for path, count in test_files[reason].items():
+            lines.append(f"    {count:6} in {path}")
+    return "\n".join(lines) or "Nothing was left out."

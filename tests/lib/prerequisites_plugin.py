@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The pytest side of prerequisites.py: the marker ``needs``, missing programs, and the record of skipped tests."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Generator
+from functools import partial
+from typing import Any
+
+import prerequisites
+import pytest
+
+_SHELLS = ("bash", "sh", "/bin/sh")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "needs(*names): prerequisites from tests/lib/prerequisites.py")
+    missing_programs = {}
+    for package, items in prerequisites.PACKAGES.items():
+        for item in items:
+            if not prerequisites.is_installed(item):
+                missing_programs[item] = package
+    # Python calls the hook for every audited event, so a complete machine does without it.
+    if missing_programs:
+        sys.addaudithook(partial(_require_started_program, missing_programs))
+
+
+def _require_started_program(missing_programs: dict[str, str], event: str, arguments: tuple[Any, ...]) -> None:
+    """Leave out a test that is about to start a missing program, directly or in the command line of a shell."""
+    if event != "subprocess.Popen":
+        return
+    words = [os.fsdecode(word) for word in arguments[1]]
+    programs = words[:1]
+    if words[0] in _SHELLS:
+        programs = re.findall(r"[\w./-]+", " ".join(words))
+    for program in programs:
+        if program in missing_programs:
+            prerequisites.require(missing_programs[program])
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for marker in item.iter_markers("needs"):
+        prerequisites.require(*marker.args)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Record a skipped test, or fail it if everything is required."""
+    report = yield
+    if not report.skipped or hasattr(report, "wasxfail"):
+        return report
+    reason = report.longrepr[2].removeprefix("Skipped: ")
+    if prerequisites.is_everything_required():
+        report.outcome = "failed"
+        report.longrepr = f"No test may be left out. {reason}"
+    else:
+        prerequisites.record_left_out("test", item.nodeid, reason)
+    return report
