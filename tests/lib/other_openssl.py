@@ -6,9 +6,10 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from pathlib import Path
+
+import prerequisites
 
 BUILD = Path(__file__).resolve().parents[2] / ".build"
 
@@ -18,7 +19,6 @@ def find(version: str) -> Path:
     folder = BUILD / f"openssl-{version}"
     program = folder / "bin/openssl"
     if not program.exists():
-        assert shutil.which("micromamba"), f"install micromamba, or link an openssl {version} to {program}"
-        command = ["micromamba", "create", "--yes", "--quiet", "--prefix", folder, "--channel", "conda-forge"]
-        subprocess.run([*command, f"openssl={version}"], check=True, capture_output=True)
+        prerequisites.require(f"openssl-{version}")
+        subprocess.run([BUILD.parent / "tests/tools/conda-forge", folder, f"openssl={version}"], check=True)
     return program
