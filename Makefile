@@ -19,6 +19,10 @@ with_leak_hunt := static docs ansible-lint unit-host
 # The longest first.
 side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
 at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment
+# Runs a stage, or leaves it out if it lacks a prerequisite: $(needs) STAGE PREREQUISITE... -- COMMAND
+needs := tests/tools/needs
+fleet := root debootstrap iproute2 openssh-client
+left_out := $(CURDIR)/$(build)/left-out.tsv
 step = @printf '\n== %s ==\n'
 
 .PHONY: help
@@ -34,6 +38,10 @@ collection:
 setup: collection ## Create the development environment in .build/
 	@tests/tools/venv $(build)/venv dev
 	@ln -sfn ../../../tests/tools/keyops-agent $(build)/venv/bin/keyops-agent
+
+.PHONY: conda-forge
+conda-forge: ## Let the tests install other Pythons, OpenSSL, Vault and actionlint from conda-forge without micromamba
+	@tests/tools/venv $(build)/venv-conda conda "$$(python3 -c 'import sys; print(sys.executable)')"
 
 .PHONY: demo
 demo: collection ## Generate, archive, lose and recover a key on this machine, without root (PYTHON=3.13 selects the Python)
@@ -69,7 +77,11 @@ check: setup ## Run the quick static checks, and the unit tests of what changed 
 	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 $$tests
 
 .PHONY: soak
-soak: ## Repeat kills, faults and fuzzing many times, without the preloader (as root; KEYOPS_SOAK=100: ten times more)
+soak: export KEYOPS_TEST_ALL := true
+soak: export KEYOPS_SEED := $(or $(KEYOPS_SEED),$(shell echo $$RANDOM$$RANDOM))
+soak: ## Repeat kills, faults and fuzzing many times with a new seed, without the preloader (root; KEYOPS_SOAK=100: ten times more)
+	@echo "To repeat this run: KEYOPS_SEED=$$KEYOPS_SEED make soak"
+	@$(MAKE) machine
 	@$(MAKE) setup agent vault-servers
 	@$(at_once) -o vault-servers warm= -j 2 repetitions hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
 
@@ -96,15 +108,28 @@ released-demos: setup ## Run each release's own demo against this checkout
 		rm -rf $$folder; mkdir -p $$folder; tar -xf $$archive -C $$folder --no-same-permissions; $(run) $$folder/demo/run; \
 	done
 
-.PHONY: test
-test: ## Run all tests (as root: they start a fleet of SSH hosts)
+.PHONY: machine
+machine:
 	$(step) "system packages"
 	@tests/tools/system-packages
+	@if [ "$$(id -u)" -eq 0 ] && ! command -v micromamba >/dev/null; then $(MAKE) conda-forge; fi
+
+.PHONY: test
+test: export KEYOPS_LEFT_OUT := $(left_out)
+test: machine ## Run all tests that this user can run on this machine, and list the others
+	@mkdir -p $(build)
+	@: >"$(left_out)"
 	@$(MAKE) setup agent newest-environment vault-servers
 	$(step) "several stages at a time, since they wait as well as work; each is shown when it has ended"
 	@rm -rf $(build)/failed
 	@$(at_once) -j 2 leak-hunt $(with_leak_hunt) || tests/tools/stage --failed
 	@$(at_once) -j 4 $(side_by_side) || tests/tools/stage --failed
+	$(step) "left out (each test is named in $(build)/left-out.tsv)"
+	@$(needs) --summary "$(left_out)"
+
+.PHONY: test-all
+test-all: export KEYOPS_TEST_ALL := true
+test-all: test ## Run all tests, and fail if any would be left out (root)
 
 .PHONY: lint
 lint: setup ## Run every static check; pylint, too, which finds little that ruff and mypy do not, and takes as long as the others
@@ -120,7 +145,7 @@ ansible-lint: setup ## Run ansible-lint
 
 .PHONY: newest-environment
 newest-environment: collection
-	@tests/tools/venv $(build)/venv-newest dev $(newest_python)
+	@tests/tools/venv --or-default $(build)/venv-newest dev $(newest_python)
 
 # What depends on the newest ansible-core and Python more than on root or hosts.
 on_newest := tests/integration/test_encrypted_variables.py tests/integration/test_bad_host.py tests/integration/test_openbao_login.py
@@ -132,12 +157,20 @@ unit: newest-environment ## Run the unit tests on the newest platform
 
 .PHONY: unit-host
 unit-host: collection ## Run the unit tests of the code for hosts on the oldest platform
+	@$(needs) $@ python-3.9 -- $(MAKE) run-unit-host
+
+.PHONY: run-unit-host
+run-unit-host:
 	@tests/tools/venv $(build)/venv-host host 3.9
 	$(step) "unit tests of the host's half: oldest Python and libraries"
 	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest tests/unit/plugins/module_utils tests/unit/test_vectors.py
 
 .PHONY: story
 story: collection ## Run the demo on the oldest ansible-core
+	@$(needs) $@ python-3.10 -- $(MAKE) run-story
+
+.PHONY: run-story
+run-story:
 	@tests/tools/venv $(build)/venv-oldest oldest 3.10
 	$(step) "the demo's story: oldest ansible-core"
 	@KEYOPS_VENV=$(build)/venv-oldest $(run) tests/tools/stage story demo/run
@@ -158,7 +191,8 @@ core: collection ## Run the demo and ansible-test sanity on the latest release o
 .PHONY: molecule-default
 molecule-default: newest-environment ## Run the roles on this machine, without root, on the newest ansible-core
 	$(step) "molecule: default (this machine, newest ansible-core)"
-	@$(newest) tests/tools/stage molecule-default $(warm) molecule test --scenario-name default
+	@$(newest) $(needs) $@ gnutls-bin openssh-client -- \
+		tests/tools/stage molecule-default $(warm) molecule test --scenario-name default
 
 .PHONY: molecule-ten-years
 molecule-ten-years: setup agent ## Let an archive outlive its agents, its hosts and its owner, without root
@@ -173,11 +207,12 @@ ten-years-variants: setup agent ## Run the scenario ten_years on OpenBao, and wi
 .PHONY: molecule-fleet
 molecule-fleet: setup ## Run the roles on three SSH hosts with a vault of three OpenBao servers (root)
 	$(step) "molecule: fleet (three SSH hosts, three OpenBao servers)"
-	@$(run) tests/tools/stage molecule-fleet $(warm) molecule test --scenario-name fleet
+	@$(run) $(needs) $@ $(fleet) gnutls-bin -- \
+		tests/tools/stage molecule-fleet $(warm) molecule test --scenario-name fleet
 
 .PHONY: vault-servers
 vault-servers: setup ## Install HashiCorp Vault and the oldest OpenBao for the tests
-	@tests/tools/vault-server hashicorp
+	@if [ -n "$${KEYOPS_HASHICORP_VAULT:-}" ] || tests/tools/conda-forge --available; then tests/tools/vault-server hashicorp; fi
 	@tests/tools/vault-server openbao-oldest
 
 .PHONY: molecule-fleet-hashicorp
@@ -200,20 +235,23 @@ leak-hunt: setup ## Search everything that a full key lifecycle leaves behind fo
 .PHONY: molecule-hsm
 molecule-hsm: setup ## Run the roles with keys on SoftHSM2 tokens of two SSH hosts (root)
 	$(step) "molecule: hsm (two SSH hosts, SoftHSM2)"
-	@$(run) tests/tools/stage molecule-hsm $(warm) molecule test --scenario-name hsm
+	@$(run) $(needs) $@ $(fleet) softhsm2 opensc -- \
+		tests/tools/stage molecule-hsm $(warm) molecule test --scenario-name hsm
 
 .PHONY: molecule-estate
 molecule-estate: setup ## Adopt, audit and rotate the keys of nginx, haproxy and Tomcat on an SSH host (root)
 	$(step) "molecule: estate (one SSH host with nginx, haproxy and Tomcat)"
-	@$(run) tests/tools/stage molecule-estate $(warm) molecule test --scenario-name estate
+	@$(run) $(needs) $@ $(fleet) -- \
+		tests/tools/stage molecule-estate $(warm) molecule test --scenario-name estate
 
 .PHONY: molecule-data-recovery
 molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host, with 1,000 messages (root)
 	$(step) "molecule: data_recovery (two SSH hosts, 1,000 mails under three generations of keys)"
-	@$(run) tests/tools/stage molecule-data_recovery $(warm) molecule test --scenario-name data_recovery
+	@$(run) $(needs) $@ $(fleet) ntfs-3g fuse3 -- \
+		tests/tools/stage molecule-data_recovery $(warm) molecule test --scenario-name data_recovery
 
 .PHONY: integration
-integration: setup agent ## Run the other integration tests (root)
+integration: setup agent ## Run the other integration tests
 	$(step) "integration tests: four files at a time, since they wait as well as work"
 	@$(run) tests/tools/stage integration $(warm) pytest -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
 
@@ -221,7 +259,7 @@ integration: setup agent ## Run the other integration tests (root)
 newest: setup ## Run all tests with what the package indexes have today (for a weekly job; changes the lock files)
 	@$(run) tests/tools/lock --beyond
 	@git diff --stat tests/environments
-	@$(MAKE) lint test
+	@$(MAKE) lint test-all
 
 .PHONY: bench
 bench: setup agent ## Measure against a loop of one-key modules over the same SSH hosts (root)

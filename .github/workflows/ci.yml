@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        targets: [test, lint, dist docs]
+        targets: [test-all, lint, dist docs]
     uses: ./.github/workflows/make.yml
     with:
       arguments: ${{ matrix.targets }}

@@ -85,6 +85,18 @@
   hosts: localhost
   gather_facts: false
   tasks:
+    - name: Check that the programs for the break-glass commands are available
+      ansible.builtin.command:
+        argv:
+          - "{{ project_folder }}/tests/tools/needs"
+          - "molecule-ten-years (only its break-glass commands)"
+          - openssl-3.6
+          - sqlite3
+          - ssss
+      register: programs
+      changed_when: false
+      failed_when: programs.rc not in [0, 3]  # 3: left out
+
     - name: Paste the commands of docs/break-glass.md
       ansible.builtin.command:
         argv:
@@ -94,7 +106,9 @@
           - mail1
           - "{{ scenario_folder }}/people/emil"
           - "{{ scenario_folder }}/people/gina"
-      when: keyops_vault.path is defined  # those commands are for a file
+      when:
+        - programs.rc == 0
+        - keyops_vault.path is defined  # those commands are for a file
       register: opened
       changed_when: false
       failed_when: opened.rc != 0 or opened.stdout_lines | sort != key_ids | sort
