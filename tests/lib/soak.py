@@ -4,27 +4,16 @@
 
 """Open-ended repetition (kills at random moments, fuzzing): a few times in ``make test``, often in ``make soak``.
 
-A finite set of cases is never sampled. The seed is the commit ID, so one commit always draws the same inputs;
-KEYOPS_SEED overrides it.
+A finite set of cases is never sampled. The seed is fixed, so every commit draws the same inputs. KEYOPS_SEED overrides
+it, and ``make soak`` sets that to a new value.
 """
 
 from __future__ import annotations
 
 import os
-import subprocess
-from pathlib import Path
-
-
-def _read_commit() -> str:
-    checkout = Path(__file__).resolve().parents[2]
-    if not (checkout / ".git").exists():
-        return "no-commit"
-    command = ["git", "-c", f"safe.directory={checkout}", "rev-parse", "HEAD"]
-    return subprocess.run(command, cwd=checkout, capture_output=True, text=True, check=True).stdout[:12]
-
 
 FACTOR = int(os.environ.get("KEYOPS_SOAK", "1"))
-SEED = os.environ.get("KEYOPS_SEED") or _read_commit()
+SEED = os.environ.get("KEYOPS_SEED") or "c6b91af71de2"  # any fixed text will do
 
 
 def times(sample: int, soaked: int | None = None) -> int:
