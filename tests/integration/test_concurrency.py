@@ -8,8 +8,12 @@ from __future__ import annotations
 
 import json
 import os
+import signal
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import story
@@ -17,6 +21,7 @@ from killing import fork
 from outside import check_nothing_lost, look_at_host, look_at_vault
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 
 CROWD = 20
 
@@ -56,12 +61,22 @@ def test_twenty_controllers_with_their_own_keys(scene: story.Scene) -> None:
     assert {event["outcome"] for event in vault.events()} == {"success"}
 
 
-def test_twenty_processes_with_the_same_keys(scene: story.Scene) -> None:
+def test_twenty_processes_with_the_same_keys(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     """Generating and archiving the same keys of one host: at most additional revisions, and only clear errors."""
     host = scene.machine("mail1")
     names = [f"{number}.key" for number in range(3)]
-    outcomes = _at_once(scene.folder, [lambda: _provision_and_archive(scene, host, names)] * CROWD)
-    assert outcomes.count("") >= CROWD // 2, f"too few got through: {outcomes}"
+    # The locks' clock stands still, so no process gives up waiting, however busy the machine is.
+    monkeypatch.setattr(file_locks, "time", SimpleNamespace(monotonic=lambda: 0.0, sleep=time.sleep))
+
+    def work() -> None:
+        signal.alarm(600)  # stops a deadlock
+        for dummy in names:  # a process can lose the race for each key once
+            with suppress(KeyopsError):
+                _provision_and_archive(scene, host, names)
+                return
+        _provision_and_archive(scene, host, names)
+
+    assert _at_once(scene.folder, [work] * CROWD) == [""] * CROWD
     folder, vault = look_at_host(host.folder), look_at_vault(scene.vault_path)
     check_nothing_lost(folder, vault)
     assert set(folder.keys) == set(names)

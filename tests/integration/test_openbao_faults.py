@@ -11,8 +11,10 @@ the next run finishes.
 
 from __future__ import annotations
 
+import itertools
 import os
 import secrets
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
@@ -109,11 +111,13 @@ def _repeat(
     lasts: tuple[float, float] = (0, 1),
     until: Callable[[set[str]], bool] = lambda _errors: True,
 ) -> set[str]:
-    """The errors of several runs; ``make test`` ends when the fault's moment was one that meets something."""
+    """Return the errors of several runs. They continue until a fault has met the work, as ``until`` reports."""
     errors: set[str] = set()
-    for dummy in range(soak.times(5, 5)):
+    least = 1 if soak.FACTOR == 1 else soak.times(5, 5)
+    deadline = time.monotonic() + 600
+    for number in itertools.count(1):
         errors |= {batch.error for batch in runs.run(fault, lasts) if batch.error}
-        if soak.FACTOR == 1 and until(errors):
+        if number >= least and (until(errors) or time.monotonic() > deadline):
             break
     return errors
 
@@ -166,6 +170,7 @@ def test_spent_token(cluster: FaultyCluster, runs: Runs) -> None:
     assert all("vault.token" in error for error in errors)
 
 
+@pytest.mark.needs("root")
 def test_full_disks(cluster: FaultyCluster, runs: Runs) -> None:
     """No server can write any more: that is told, and when there is space again, the next run finishes.
 

@@ -120,7 +120,7 @@ def kill_at_random(
     assert not killed
     finished()
     kills = 0
-    for dummy in range(3 * KILLS):
+    while True:  # each kill that comes too late makes the next one earlier
         attempt.begin()
         killed, lasted = killing.run_in_child(work, random.uniform(0.05, 0.95) * seconds)
         if not killed:
@@ -133,7 +133,6 @@ def kill_at_random(
         finished()
         if kills == KILLS:
             return
-    raise AssertionError(f"only {kills} kills met the work")
 
 
 def test_archiving_from_a_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

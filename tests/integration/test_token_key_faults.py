@@ -10,6 +10,7 @@ with python-pkcs11 alone.
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import random
@@ -20,6 +21,7 @@ from pathlib import Path
 
 import killing
 import pkcs11
+import prerequisites
 import pytest
 import soak
 import token_host
@@ -108,7 +110,7 @@ def test_kill_at_any_moment(host: TokenHost, tmp_path: Path) -> None:
     }
     killed = 0
     times = {name: killing.run_in_child(work)[1] for name, work in works.items()}
-    for number in range(4 * KILLS):
+    for number in itertools.count():  # each kill that comes too late makes the next one earlier
         if killed == KILLS:
             break
         name = list(works)[number % 3]
@@ -135,7 +137,6 @@ def test_kill_at_any_moment(host: TokenHost, tmp_path: Path) -> None:
                 assert kinds["PRIVATE_KEY"] == [ids[label]], "a key that was whole is not made again"
             elif kinds["PRIVATE_KEY"]:
                 assert ids[label] != kept[label], "of two keys, the new one stays"
-    assert killed == KILLS
 
 
 def test_processes_of_one_host_make_the_same_labels(host: TokenHost, tmp_path: Path) -> None:
@@ -261,6 +262,7 @@ def test_a_token_that_is_pulled_away_in_the_middle_of_a_generation(host: TokenHo
 
 @pytest.fixture
 def small_disk(tmp_path: Path) -> Iterator[Path]:
+    prerequisites.require("root")
     folder = tmp_path / "disk"
     folder.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=192k", "tmpfs", folder], check=True)

@@ -2,35 +2,39 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""kill -9 at random moments of provisioning: every key file is whole or absent, and the next run finishes the job."""
+"""kill -9 after each step of provisioning: every key file is whole or absent, and the next run finishes the job."""
 
 from __future__ import annotations
 
+import fcntl
+import itertools
 import os
-import random
-import signal
 import stat
-import time
 
 import pytest
-import soak
+from killing import die_after
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 
-KEYS = 10
-KILLS = soak.times(12, 400)
+KEYS = 3
+#: Every call that changes what a killed process leaves behind. A new temporary file is locked as soon as it exists.
+EFFECTS = [(os, name) for name in ("mkdir", "fchown", "fchmod", "write", "link", "rename", "unlink")]
+EFFECTS.append((fcntl, "flock"))
 
 
-def provision_and_die(host, items, delay):
-    """Provision in a process of its own, and kill that after ``delay`` seconds; whether it was still running."""
+def provision_and_die(host, items, effects):
+    """Provision in a process that is killed after this number of effects; return whether it got that far."""
     pid = os.fork()
     if pid == 0:
         # The child leaves without any of the test runner's exits.
-        host.run(*items)
-        os._exit(0)
-    time.sleep(delay)
-    os.kill(pid, signal.SIGKILL)
-    return os.WIFSIGNALED(os.waitpid(pid, 0)[1])
+        try:
+            die_after(effects, lambda: host.run(*items), EFFECTS)
+            os._exit(0)
+        finally:
+            os._exit(1)
+    status = os.waitpid(pid, 0)[1]
+    assert os.WIFSIGNALED(status) or status == 0, "provisioning failed"
+    return os.WIFSIGNALED(status)
 
 
 def check_files(host, algorithm):
@@ -47,39 +51,19 @@ def check_files(host, algorithm):
     return len(names) - len(hidden), hidden
 
 
-class Moments:
-    """Random moments from the start to a little beyond the end of the work, however the machine's speed drifts."""
-
-    def __init__(self, host, items):
-        start = time.monotonic()
-        host.run(*items)
-        self.longest = 1.3 * (time.monotonic() - start)
-
-    def next(self):
-        return random.uniform(0, self.longest)
-
-    def learn(self, killed):
-        """A late kill says that the work is shorter than was thought; one in time, that it may be longer."""
-        self.longest *= 1.1 if killed else 0.8
-
-
 @pytest.mark.parametrize("files", ["nameless", "hidden"])
 def test_creating(host, files, monkeypatch):
     """With nameless files nothing is left over at once; without them, after the next run."""
     if files == "hidden":
         monkeypatch.delattr(os, "O_TMPFILE")
-    moments, killed, parts = None, 0, set()
-    for number in range(KILLS):
+    parts = set()
+    for number in itertools.count(1):
         folder = host.keys / str(number)
         folder.mkdir()
         twin = type(host)(folder)
         items = [twin.key(str(name), usage="key_agreement") for name in range(KEYS)]
-        if moments is None:
-            moments = Moments(twin, items)
-            continue
-        in_time = provision_and_die(twin, items, moments.next())
-        moments.learn(in_time)
-        killed += in_time
+        if not provision_and_die(twin, items, number):
+            break
         whole, hidden = check_files(twin, "ec-p256")
         parts.add(whole)
         assert files == "hidden" or hidden == []
@@ -89,7 +73,7 @@ def test_creating(host, files, monkeypatch):
         assert {name: twin.snapshot()[name] for name in kept} == kept
         assert check_files(twin, "ec-p256") == (KEYS, [])
         assert twin.run(*items).changed is False
-    assert killed >= KILLS // 4, "the kills came too late to mean anything"
+    assert parts == set(range(KEYS + 1)), "kills came before, between and after the keys"
 
 
 def test_replacing(host):
@@ -97,12 +81,14 @@ def test_replacing(host):
     items = [host.key(str(name), usage="key_agreement") for name in range(KEYS)]
     host.run(*items)
     again = [{**item, "regenerate": "always", "destroy_unarchived": True} for item in items]
-    moments, killed = Moments(host, again), 0
-    for dummy in range(KILLS):
-        in_time = provision_and_die(host, again, moments.next())
-        moments.learn(in_time)
-        killed += in_time
+    parts = set()
+    for number in itertools.count(1):
+        before = host.snapshot()
+        if not provision_and_die(host, again, number):
+            break
         assert check_files(host, "ec-p256")[0] == KEYS
+        after = host.snapshot()
+        parts.add(sum(after[name] != before[name] for name in before))
         assert host.run(*items).changed is False
         assert check_files(host, "ec-p256") == (KEYS, [])
-    assert killed >= KILLS // 4, "the kills came too late to mean anything"
+    assert parts == set(range(KEYS + 1)), "kills came before, between and after the replacements"

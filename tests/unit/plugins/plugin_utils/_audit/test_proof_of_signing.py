@@ -10,10 +10,10 @@ import base64
 import hashlib
 import random
 import subprocess
-import time
 
 import gathered_facts as made
 import pytest
+from counted_calls import calls_of
 from cryptography import x509
 from cryptography.exceptions import InternalError
 from cryptography.hazmat.primitives import hashes, serialization
@@ -269,9 +269,10 @@ def test_authorities_that_certify_each_other_end_nothing(audit, vault):
             certificate = made.certificate(own, subject, ("keyCertSign",), (issuer, by), ca=True)
             host.certificate(f"/{subject}{number}.pem", own, ("keyCertSign",), made=certificate, ca=True)
     host.receipts.append(archive(vault, key))
-    begin = time.monotonic()
-    result = audit({"web1": host}, trust_anchors=[_PEM])
-    assert time.monotonic() - begin < 5
+    results = []
+    calls = calls_of(lambda: results.append(audit({"web1": host}, trust_anchors=[_PEM])))
+    assert calls < 500 * len(host.certificates), "the work is linear in the number of certificates"
+    (result,) = results
     assert "KL011" in [row[0] for row in list_findings(result)] and not freezes.find_frozen(
         vault, [made.key_id_of(key)]
     )

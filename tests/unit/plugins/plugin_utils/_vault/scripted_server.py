@@ -10,7 +10,6 @@ import contextlib
 import json
 import ssl
 import threading
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -131,10 +130,6 @@ class ScriptedServer:
                 return
 
         return Handler
-
-
-def hang(seconds):
-    time.sleep(seconds)
 
 
 _USED_PORTS = set()

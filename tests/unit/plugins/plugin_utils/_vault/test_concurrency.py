@@ -9,6 +9,7 @@ from __future__ import annotations
 import multiprocessing
 import os
 import random
+import select
 import signal
 import subprocess
 import time
@@ -79,16 +80,18 @@ def endless(path, pipe):
 @pytest.mark.parametrize("run", range(soak.times(8, 200)))
 def test_killed_writers_leave_a_vault_that_opens_and_verifies(tmp_path, run):
     path = str(tmp_path / "vault.db")
-    randomness = random.Random(run)
     reports = [os.pipe() for _pipe in range(3)]
     children = [CONTEXT.Process(target=endless, args=(path, pipe[1])) for pipe in reports]
     for child in children:
         child.start()
-    # From "before the file is there" to "in the middle of the work".
-    time.sleep(randomness.uniform(0.0, 0.15))
+    # Every fourth run kills the writers while they create the vault. The others wait until one is at work.
+    if run % 4:
+        reporting, _writable, _failed = select.select([pipe[0] for pipe in reports], [], [], 600)
+        assert reporting, "no writer has completed a turn"
+    time.sleep(random.uniform(0.0, 0.05))
     for child in children:
         os.kill(child.pid, signal.SIGKILL)
-        time.sleep(randomness.uniform(0, 0.01))
+        time.sleep(random.uniform(0, 0.01))
     for child in children:
         child.join()
     with open_vault({"path": path}) as vault:

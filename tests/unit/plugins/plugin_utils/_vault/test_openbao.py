@@ -7,14 +7,16 @@
 from __future__ import annotations
 
 import base64
+import itertools
 import json
 import os
 import subprocess
-import time
+import threading
 import urllib.request
 from datetime import datetime, timedelta, timezone
 
 import pytest
+import requests
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ArchiveExpires,
@@ -26,13 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultSealed,
     VaultUnavailable,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server as server_module
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_connection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
-from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import (
-    ScriptedServer,
-    hang,
-)
+from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import ScriptedServer
 
 CREATED = 200, {"data": {"version": 1}}
 DENIED = 403, {"errors": ["1 error occurred:\n\t* permission denied\n\n"]}
@@ -218,16 +218,60 @@ def test_a_full_disk_is_told_at_once():
         vault.create({"events/1": b"a"})
 
 
-def test_a_server_that_hangs_is_given_up_in_time():
-    def hanging(_request):
-        hang(8)
-        return CREATED
+class Clock:
+    """Replaces the client's module ``time``. Time passes only in its pauses, and by ``tick`` at each reading."""
 
-    begin = time.monotonic()
+    def __init__(self):
+        self.now = 0.0
+        self.tick = 0.0
+
+    def monotonic(self):
+        self.now += self.tick
+        return self.now
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+
+@pytest.fixture(name="clock")
+def _clock(monkeypatch):
+    clock = Clock()
+    monkeypatch.setattr(server_module, "time", clock)
+    monkeypatch.setattr(server_connection, "time", clock)
+    return clock
+
+
+@pytest.fixture(name="read_timeouts")
+def _read_timeouts(monkeypatch, clock):
+    """The read timeout of each HTTP request that the client attempts. One that expires advances the clock."""
+    read_timeouts = []
+    real_send = requests.Session.send
+
+    def send(session, request, **options):
+        _connect_timeout, read_timeout = options["timeout"]
+        read_timeouts.append(read_timeout)
+        try:
+            return real_send(session, request, **options)
+        except requests.ReadTimeout:
+            clock.sleep(read_timeout)
+            raise
+
+    monkeypatch.setattr(requests.Session, "send", send)
+    return read_timeouts
+
+
+def test_a_server_that_hangs_is_given_up_in_time(clock, read_timeouts):
+    given_up = threading.Event()
+
+    def hanging(_request):
+        given_up.wait(600)
+
     with ScriptedServer(hanging) as server, opened(server, timeout=1) as vault:
         with pytest.raises(VaultUnavailable, match="cannot be reached"):
             vault.create({"events/1": b"a"})
-        assert time.monotonic() - begin < 4
+        given_up.set()
+    assert set(read_timeouts) == {1}
+    assert clock.now == 1
 
 
 def test_where_nobody_listens():
@@ -325,15 +369,16 @@ def test_names_that_are_no_objects_are_told_and_not_used():
         assert vault.strangers("events/", 1) == strangers[:1]
 
 
-def test_an_answer_without_end_is_given_up_in_time():
-    def drip(_request):
-        return 200, iter(lambda: time.sleep(0.2) or b" ", None)
+def test_an_answer_without_end_is_given_up_in_time(clock):
+    """The client reads its clock after each part, so the answer takes a tenth of a second for each."""
 
-    with ScriptedServer(drip) as server, opened(server, timeout=2) as vault:
-        start = time.monotonic()
-        with pytest.raises(VaultUnavailable):
-            vault.read(["events/1"])
-        assert time.monotonic() - start < 10
+    def endless(_request):
+        clock.tick = 0.1
+        return 200, itertools.repeat(b" " * (1 << 16))
+
+    with ScriptedServer(endless) as server, opened(server, timeout=10) as vault, pytest.raises(VaultUnavailable):
+        vault.read(["events/1"])
+    assert 10 < clock.now < 11
 
 
 def test_check_mode_sends_nothing():
@@ -435,14 +480,13 @@ def _certificate(tmp_path_factory):
 
 
 @pytest.mark.parametrize(("served", "trusted"), [("here", "elsewhere"), ("elsewhere", "elsewhere"), ("here", None)])
-def test_wrong_tls(certificate, served, trusted):
+def test_wrong_tls(certificate, read_timeouts, served, trusted):
     """Another authority, another host, and an authority that the system does not know; nothing is tried twice."""
     ca_cert = str(certificate(trusted)[0]) if trusted else None
     with ScriptedServer(in_turn(CREATED), certificate(served)) as server:
-        begin = time.monotonic()
         with opened(server, ca_cert=ca_cert) as vault, pytest.raises(VaultUnavailable, match=r"vault\.ca_cert"):
             vault.read(["events/1"])
-        assert time.monotonic() - begin < 3
+        assert len(read_timeouts) == 1
         assert not server.requests
 
 
@@ -464,7 +508,7 @@ def test_right_tls(certificate, options):
 
 
 @pytest.mark.parametrize("status", [301, 302, 307, 308])
-def test_no_redirection_is_followed(status, certificate):
+def test_no_redirection_is_followed(status, certificate, clock):
     """It would take the token to a server that nobody has named, if only in clear text."""
     for secure in ((), certificate("elsewhere")):
         with ScriptedServer(in_turn(CREATED), secure) as other:

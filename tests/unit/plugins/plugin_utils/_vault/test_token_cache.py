@@ -6,8 +6,9 @@
 
 from __future__ import annotations
 
+import fcntl
+import multiprocessing
 import os
-import time
 
 import pytest
 
@@ -18,6 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.to
     recall,
     take_shared_token,
 )
+
+WORKERS = 8
 
 
 @pytest.fixture
@@ -41,8 +44,10 @@ def in_children(count, work):
     for _number in range(count):
         reader, writer = os.pipe()
         if not os.fork():
-            os.write(writer, work().encode())
-            os._exit(0)
+            try:
+                os.write(writer, work().encode())
+            finally:
+                os._exit(0)
         os.close(writer)
         readers.append(reader)
     answers = [os.read(reader, 1000).decode() for reader in readers]
@@ -52,29 +57,65 @@ def in_children(count, work):
     return answers
 
 
-def test_forked_workers_share_one_login(name):
+class Rendezvous:
+    """Holds each worker at its first lock until all have arrived, so that all ask before any of them logs in."""
+
+    def __init__(self, monkeypatch):
+        self._barrier = multiprocessing.get_context("fork").Barrier(WORKERS)
+        self._parent = os.getpid()
+        self._descriptor = None
+        self._lockf = fcntl.lockf
+        monkeypatch.setattr(fcntl, "lockf", self._lock)
+
+    def _lock(self, descriptor, operation):
+        if self._descriptor is None and os.getpid() != self._parent:
+            self._descriptor = descriptor
+            self._barrier.wait(600)
+        self._lockf(descriptor, operation)
+
+    def check_others_are_locked_out(self):
+        def try_to_lock():
+            try:
+                self._lockf(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return "locked out"
+            return "got the lock"
+
+        assert in_children(1, try_to_lock) == ["locked out"]
+
+
+@pytest.fixture
+def rendezvous(monkeypatch):
+    return Rendezvous(monkeypatch)
+
+
+def test_forked_workers_share_one_login(name, rendezvous):
+    def log_in(server):
+        rendezvous.check_others_are_locked_out()
+        return server.log_in()
+
     def work():
         server = Server()
-        token = take_shared_token(name, lambda: (time.sleep(0.2), server.log_in())[1])
+        token = take_shared_token(name, lambda: log_in(server))
         return f"{token}|{server.logins}"
 
-    answers = [answer.split("|") for answer in in_children(8, work)]
+    answers = [answer.split("|") for answer in in_children(WORKERS, work)]
     assert len({token for token, _logins in answers}) == 1
     assert sum(int(logins) for _token, logins in answers) == 1
 
 
-def test_who_logs_in_may_ask_what_others_know(name):
+def test_who_logs_in_may_ask_what_others_know(name, rendezvous):
     def log_in(server):
         assert recall(f"{name} more") is None
         keep(f"{name} more", True)
-        time.sleep(0.2)
+        rendezvous.check_others_are_locked_out()
         return server.log_in()
 
     def work():
         server = Server()
         return f"{take_shared_token(name, lambda: log_in(server))}|{server.logins}"
 
-    answers = [answer.split("|") for answer in in_children(8, work)]
+    answers = [answer.split("|") for answer in in_children(WORKERS, work)]
     assert sum(int(logins) for _token, logins in answers) == 1
     assert recall(f"{name} more") is True
 
@@ -100,21 +141,20 @@ def test_a_token_near_its_end_is_not_used(name):
     assert take_shared_token(name, server.log_in) != take_shared_token(name, server.log_in)
 
 
-def test_those_who_waited_for_a_login_that_failed_fail_with_it(name):
+def test_those_who_waited_for_a_login_that_failed_fail_with_it(name, rendezvous):
     """Each trying for itself, one after the other, would take the number of hosts times the vault's timeout."""
 
-    def refuse():
-        time.sleep(0.5)
+    def refuse(server):
+        server.logins += 1
         raise VaultForbidden("no")
 
     def work():
-        start = time.monotonic()
+        server = Server()
         with pytest.raises(VaultForbidden, match="no"):
-            take_shared_token(name, refuse)
-        return f"{time.monotonic() - start:.2f}"
+            take_shared_token(name, lambda: refuse(server))
+        return str(server.logins)
 
-    took = [float(seconds) for seconds in in_children(8, work)]
-    assert max(took) < 2
+    assert sum(int(logins) for logins in in_children(WORKERS, work)) == 1
     assert take_shared_token(name, Server().log_in), "whoever comes later tries again"
 
 

@@ -293,6 +293,7 @@ def _home(tmp_path: Path) -> Iterator[Path]:
     run(["gpgconf", "--homedir", str(home), "--kill", "all"])
 
 
+@pytest.mark.needs("gpgsm", "gpg", "gpg-agent", "libnss3-tools")
 def test_gpgsm_and_nss(people: dict[str, encrypted_mail.Person], home: Path, tmp_path: Path) -> None:
     person = people["rsa"]
     print_of = encrypted_mail.openssl("x509", "-in", person.certificate, "-noout", "-fingerprint", "-sha1").decode()
@@ -405,10 +406,7 @@ def test_altered_and_truncated_messages_have_a_reason(people: dict[str, encrypte
     for options in (["-aes-256-gcm"], ["-aes-256-cbc", "-stream"]):
         message = person.encrypt(PLAIN[:3000], *options)
         came_out = 0
-        ends = time.monotonic() + 3
         for count in range(400):
-            if time.monotonic() > ends:
-                break
             altered = bytearray(message)
             if count % 4 == 0:
                 del altered[chance.randrange(len(altered)) :]
