@@ -12,6 +12,7 @@ from types import SimpleNamespace
 
 import local_play
 import tokens
+from ordinary_user import drop_unreadable_ssh_findings
 
 
 def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> None:
@@ -44,7 +45,8 @@ def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> Non
     (row,) = outcome["keys"]
     assert (row["protection"], row["usage"], row["algorithm"]) == ("token", "signature", "ec-p256")
     assert row["place"].startswith("pkcs11:") and "object=sign" in row["place"]
-    assert {finding["id"] for finding in outcome["findings"]} == {"KL025"}, outcome["findings"]
-    assert {finding["place"] for finding in outcome["findings"]} == {"pkcs11:token=NSS Certificate DB"}
+    findings = drop_unreadable_ssh_findings(outcome["findings"])
+    assert {finding["id"] for finding in findings} == {"KL025"}, findings
+    assert {finding["place"] for finding in findings} == {"pkcs11:token=NSS Certificate DB"}
     for pin in (*pins.values(), *unsound.pins.values()):
         assert pin not in output and pin not in json.dumps(outcome)

@@ -17,6 +17,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import prerequisites
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, pkcs12
 from exporting import PASSWORD, Host, keys_in, openssl
@@ -124,6 +125,7 @@ def by_keytool(host: Host, path: Path) -> set[str]:
 @pytest.fixture
 def gpg(host: Host) -> Iterator[Path]:
     """A home of GnuPG; its path is short, because the agent's socket lies there."""
+    prerequisites.require("gpgsm", "gpg", "gpg-agent")
     with tempfile.TemporaryDirectory(prefix="g") as home:
         yield Path(home)
         run("gpgconf", "--homedir", home, "--kill", "all")

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import prerequisites
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
@@ -52,6 +53,7 @@ class Hunted:
 
 @pytest.fixture(name="hunted", scope="module")
 def _hunted() -> Iterator[Hunted]:
+    prerequisites.require(*prerequisites.FLEET, "tcpdump", "ripgrep")
     with Fleet("leak", 2) as fleet:
         world = World(fleet)
         planted = Planted(world)

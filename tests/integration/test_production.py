@@ -15,6 +15,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import prerequisites
 import pytest
 from openbao_cluster import Cluster, Node, wait
 from privileges import run_role
@@ -105,6 +106,7 @@ class PageCluster(Cluster):
         self, script: str, node: Node | None = None, token: str | None = None, stdin: str = "", **more: str
     ) -> str:
         """What the commands print; they succeed."""
+        prerequisites.require("curl")
         address = node or self.leader()
         assert address
         root = self.folder / "root-token"

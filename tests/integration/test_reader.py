@@ -11,6 +11,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
+import prerequisites
 import pytest
 import story
 
@@ -27,6 +28,7 @@ class Archive:
 
     def read(self, *arguments: object) -> subprocess.CompletedProcess:
         """Run the reader on the vault."""
+        prerequisites.require("perl")
         command = ["perl", READER, self.scene.vault_path, *arguments]
         return subprocess.run(command, capture_output=True, text=True, check=False)
 

@@ -14,6 +14,7 @@ import subprocess
 from pathlib import Path
 
 import killing
+import prerequisites
 import pytest
 import soak
 import story
@@ -32,6 +33,7 @@ class Fleet:
         self.folder = folder
 
     def run(self, *command: str) -> subprocess.CompletedProcess[str]:
+        prerequisites.require("root")
         script = 'mount --bind "$1" /srv && shift && exec "$@"'
         program = [str(shutil.which("unshare")), "--mount", "--propagation", "private"]
         environment = {**os.environ, "ANSIBLE_NOCOLOR": "1", "ANSIBLE_LOCALHOST_WARNING": "0"}

@@ -22,6 +22,7 @@ from pathlib import Path
 
 import authorities
 import company
+import prerequisites
 import pytest
 import story
 from click.testing import CliRunner, Result
@@ -69,6 +70,7 @@ def call_libc(function: str, *arguments: int) -> None:
 @contextlib.contextmanager
 def mount_at_root(directory: Path) -> Iterator[None]:
     """Mount a directory at /srv for this thread and its child processes only."""
+    prerequisites.require("root")
     working_directory = Path.cwd()
     with open("/proc/thread-self/ns/mnt", "rb") as original_namespace:
         call_libc("unshare", CLONE_NEWNS)

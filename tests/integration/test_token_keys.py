@@ -14,6 +14,7 @@ import secrets
 import subprocess
 from pathlib import Path
 
+import prerequisites
 import pytest
 import token_host
 from token_host import SEALED, TokenHost
@@ -389,6 +390,7 @@ print(json.dumps({"objects": len(found), "seconds": time.process_time() - begin}
 def test_a_token_that_cannot_change_attributes(own: TokenHost, tmp_path: Path, defaults_only: int) -> None:
     source, library = Path(__file__).parents[1] / "lib/fixed_token.c", str(tmp_path / "fixed.so")
     macros = [f'-DREAL="{own.store.library}"', f"-DDEFAULTS_ONLY={defaults_only}"]
+    prerequisites.require("gcc", "libc6-dev")
     subprocess.run(["gcc", "-shared", "-fPIC", *macros, "-o", library, str(source)], check=True)
     own.store.library = library
     keys = [own.key("sign", usage="signature", algorithm="rsa-2048"), own.key("agree", archive="never")]

@@ -6,12 +6,15 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import shutil
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
+
+import prerequisites
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 PAGES = [DOCS / name for name in ("break-glass.md", "break-glass-special.md")]
@@ -57,10 +60,11 @@ class Terminal:
     def __init__(
         self, folder: Path, programs: Iterable[str] = PROGRAMS, shell: str = "bash", **variables: object
     ) -> None:
+        prerequisites.require("sqlite3", "ssss")
         links = folder / "programs"
         links.mkdir()
         for name in programs:
-            program = name if "/" in name else shutil.which(name, path="/usr/bin:/bin")
+            program = name if "/" in name else shutil.which(name, path=f"/usr/bin:/bin:{os.environ['PATH']}")
             assert program, f"{name} is not installed: see tests/tools/system-packages"
             (links / Path(name).name).symlink_to(program)
         self.folder = folder

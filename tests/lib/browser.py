@@ -16,6 +16,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import prerequisites
+
 _PATIENCE = 300.0
 
 
@@ -37,9 +39,12 @@ class Browser:
     """
 
     def __init__(self, folder: Path) -> None:
+        prerequisites.require("chromium", "namespaces")
         to_read, to_write = _pipe()
         from_read, from_write = _pipe()
-        flags = ["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
+        flags = ["--headless", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
+        if os.geteuid() == 0:
+            flags.append("--no-sandbox")  # Chromium does not start as root with its sandbox
         words = ["chromium", *flags, f"--user-data-dir={folder}", "--remote-debugging-pipe", "about:blank"]
         # The browser reads from 3 and writes to 4.
         shell = ["bash", "-c", f'exec "$@" 3<&{to_read} 4>&{from_write} {to_read}<&- {from_write}>&-', "-", *words]

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import prerequisites
 import tokens
 
 OPENSC = "/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so"
@@ -39,6 +40,7 @@ CHANNELID    0x8C7B
 @contextmanager
 def _inserted(folder: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
     """A card of this kind in a reader of its own; its content is in the folder, and stays there."""
+    prerequisites.require("root", "iproute2", "pcscd", "vsmartcard-vpcd", "opensc", "opensc-pkcs11")
     (folder / "run").mkdir(parents=True, exist_ok=True)
     (folder / "reader.conf").write_text(_READER)
     program = Path(__file__).with_name(f"card_{kind}.py")
@@ -97,6 +99,7 @@ def openpgp(folder: Path) -> Iterator[tokens.Store]:
 @contextmanager
 def piv(folder: Path) -> Iterator[tokens.Store]:
     """A PIV card as a YubiKey is one, with the three keys and certificates that its owner got it with."""
+    prerequisites.require("root", "ykcs11")
     with _inserted(folder, "piv") as store:
         store.pins = {"pin": "123456"}
         yield store

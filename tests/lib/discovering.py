@@ -16,6 +16,7 @@ from pathlib import Path
 from asn1crypto import pem
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
+from ordinary_user import drop_unreadable_ssh_files
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
@@ -33,7 +34,8 @@ def look(*folders: object, state: object = "/nonexistent", keys: Sequence[dict] 
     search = {**_DEFAULTS, **options, "paths": [str(folder) for folder in folders]}
     params = {"keys": list(keys), "search": search, "state_dir": str(state), "authorized_keys": [], "tokens": []}
     result = private_key_info.run(HostTask(params))
-    return {"results": result.results, **result.extra}
+    not_looked_at = drop_unreadable_ssh_files(result.extra["not_looked_at"])
+    return {"results": result.results, **result.extra, "not_looked_at": not_looked_at}
 
 
 @dataclass

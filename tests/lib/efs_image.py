@@ -22,6 +22,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import prerequisites
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import padding
@@ -69,6 +70,7 @@ def make_image(
     image: Path, files: Sequence[EfsFile], size: int = 4 << 20, cluster: int = 4096, sector: int = 512
 ) -> None:
     """Make the image with these files."""
+    prerequisites.require("root", "ntfs-3g", "fuse3")
     with image.open("wb") as to:
         to.truncate(size)
     layout = ["-s", str(sector), "-c", str(cluster), "-p", "0", "-H", "0", "-S", "0"]

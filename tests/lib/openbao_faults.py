@@ -17,6 +17,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import prerequisites
 from cutting_proxy import Proxy
 from openbao_cluster import Cluster, Node, free_ports, wait
 
@@ -33,6 +34,8 @@ class FaultyCluster(Cluster):
         self._balancer = free_ports(1)[0]
         self.proxy: Proxy | None = None
         self.cuts = 0
+        # Only full_disks needs a small file system for each node, which only root can mount.
+        self._has_small_disks = prerequisites.is_available("root")
 
     @property
     def url(self) -> str:
@@ -73,7 +76,8 @@ class FaultyCluster(Cluster):
     def down(self) -> None:
         for node in self.nodes:
             self.kill(node)
-            subprocess.run(["umount", _disk(node)], check=True)
+            if self._has_small_disks:
+                subprocess.run(["umount", _disk(node)], check=True)
         if self.proxy:
             self.proxy.__exit__()
         super().down()
@@ -86,7 +90,8 @@ class FaultyCluster(Cluster):
     def _configure(self, node: dict, nodes: list[dict]) -> None:
         super()._configure(node, nodes)
         folder = self.folder / node["name"]
-        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}m", "tmpfs", folder / "raft"], check=True)
+        if self._has_small_disks:
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}m", "tmpfs", folder / "raft"], check=True)
         relay = self._relays[node["name"]] = free_ports(1)[0]
         config = json.loads((folder / "config.json").read_text())
         config["cluster_addr"] = f"https://127.0.0.1:{relay}"

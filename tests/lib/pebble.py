@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import prerequisites
 import requests
 import story
 from cryptography import x509
@@ -104,6 +105,7 @@ def _running(command: list[str], log: Path, port: int, **environment: str) -> It
 @contextlib.contextmanager
 def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[Pebble]:
     """A server that requires an external account binding and rejects 30% of all nonces, and an account key."""
+    prerequisites.require("pebble")
     folder.mkdir(parents=True)
     generate_tls(folder)
     story.Machine("controller", folder, folder / "vault.db").run(

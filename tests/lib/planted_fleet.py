@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import gathered_facts as made
+import prerequisites
 import story
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -56,6 +57,7 @@ POLICY = {
 
 def command(*words: object, **more: object) -> subprocess.CompletedProcess:
     """Run a tool of the checkout to its success, or to the given code."""
+    prerequisites.require(*prerequisites.FLEET)
     environment = {**os.environ, "KEYOPS_FLEET": "audit", **more.pop("env", {})}
     return subprocess.run(
         [str(word) for word in words], env=environment, capture_output=True, timeout=600, check=False, **more

@@ -24,6 +24,7 @@ import story
 import token_scene
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography import x509
+from ordinary_user import drop_unreadable_ssh_files
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
@@ -205,7 +206,8 @@ class Site:
         options = {"keys": keys, "search": search, "state_dir": str(self.host.folder / "state")}
         validated = ArgumentSpecValidator(private_key_info.ARGUMENT_SPEC).validate(options)
         found = self.host._step(run_search, HostTask(validated.validated_parameters))
-        return json.loads(json.dumps({**found.extra, "results": found.results}))
+        not_looked_at = drop_unreadable_ssh_files(found.extra["not_looked_at"])
+        return json.loads(json.dumps({**found.extra, "results": found.results, "not_looked_at": not_looked_at}))
 
     def compromise(self, **options: object) -> dict:
         """Run key_compromise on the controller."""

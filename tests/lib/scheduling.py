@@ -20,6 +20,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import prerequisites
 import story
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -43,6 +44,7 @@ class Desk:
     vault_passphrase_name: str = "LOG_KEY_PASSPHRASE"
 
     def __post_init__(self) -> None:
+        prerequisites.require("root")
         for name in ("cron.d", "units"):
             (self.folder / name).mkdir()
         self.environment_file = self.folder / "secrets.env"
@@ -201,6 +203,7 @@ def check_as_promtool_does(text: str) -> None:
 
 def start_cron(folder: Path) -> subprocess.Popen:
     """Debian's cron, which sees no other crontab of this machine than those in the folder."""
+    prerequisites.require("cron")
     script = """
         set -e
         mount --bind "$1" /etc/cron.d

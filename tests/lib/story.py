@@ -22,6 +22,7 @@ import tokens
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography.hazmat.primitives import serialization
 from made_keys import make_certificate
+from ordinary_user import drop_unreadable_ssh_files
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
@@ -169,7 +170,7 @@ class Machine:
                     **common,
                 )
             )
-            return {**result, "warnings": [*warnings, *(result.get("warnings") or [])]}
+            return {**result, "warnings": [*warnings, *drop_unreadable_ssh_files(result.get("warnings") or [])]}
         except HostFailed as error:
             cause = error.__cause__
             if not isinstance(cause, KeyopsError):  # the controller's own: a part of the work was done

@@ -23,6 +23,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import prerequisites
 import token_process
 
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
@@ -151,6 +152,7 @@ class Store:
 
 def softhsm(folder: Path) -> Store:
     """SoftHSM without a token."""
+    prerequisites.require("softhsm2")
     (folder / "tokens").mkdir(parents=True)
     configuration = folder / "softhsm2.conf"
     configuration.write_text(f"directories.tokendir = {folder}/tokens\nobjectstore.backend = file\nlog.level = ERROR\n")
@@ -159,6 +161,7 @@ def softhsm(folder: Path) -> Store:
 
 def nss(folder: Path) -> Store:
     """NSS's database, which is its token, with a user PIN."""
+    prerequisites.require("libnss3", "libnss3-tools")
     folder.mkdir(parents=True)
     pin = secrets.token_hex(8)
     (folder / "pin").write_text(pin + "\n")
@@ -174,6 +177,7 @@ def opencryptoki(folder: Path) -> Iterator[Store]:
     The daemon and the library have fixed paths and talk through System V shared memory: both get namespaces of their
     own, in which these paths are folders of the test. Temporary files stay where they are, if in /dev/shm, too.
     """
+    prerequisites.require("root", "opencryptoki", "opensc", "procps")
     temporary = tempfile.gettempdir()
     for name in ("lib", "run"):
         (folder / name).mkdir(parents=True)
@@ -215,6 +219,9 @@ def _stop_slot_daemon(enter: list[str]) -> None:
 @contextmanager
 def tpm(folder: Path) -> Iterator[Store]:
     """A TPM 2.0 (swtpm) with tpm2-abrmd on a message bus of its own, and tpm2-pkcs11's store, empty."""
+    prerequisites.require(
+        "swtpm", "tpm2-abrmd", "dbus", "libtpm2-pkcs11-1", "libtss2-tcti-swtpm0", "libtss2-tcti-tabrmd0"
+    )
     for name in ("state", "store"):
         (folder / name).mkdir(parents=True)
     port = _two_free_ports()

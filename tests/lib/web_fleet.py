@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import prerequisites
 import yaml
 from openbao_cluster import wait
 
@@ -117,6 +118,7 @@ class WebFleet:
 @contextlib.contextmanager
 def start_web_fleet(name: str, count: int, folder: Path) -> Iterator[WebFleet]:
     """New hosts host1 to hostN, with nginx running."""
+    prerequisites.require(*prerequisites.FLEET)
     fleet = WebFleet(name, folder)
     fleet.run(CHECKOUT / "tests/fleet/down")
     try:

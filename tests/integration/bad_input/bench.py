@@ -15,6 +15,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+import prerequisites
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
@@ -46,6 +47,7 @@ class Bench:
 
     def small_disk(self, size: str) -> Path:
         """A tmpfs of its own in the host's folder."""
+        prerequisites.require("root")
         folder = self.folder / "disk"
         folder.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size},mode=0700", "none", folder], check=True)

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
+import prerequisites
 import story
 from bad_input.bench import Bench
 from cryptography import x509
@@ -54,9 +55,15 @@ def material(bench: Bench, name: str) -> str:
 
 def link_of_another_user(bench: Bench) -> None:
     """The key's path leads to another key, and somebody else may lead it elsewhere."""
+    prerequisites.require("root")
     link = bench.folder / "bad.key"
     link.symlink_to("other.key")
     os.chown(link, 65534, 65534, follow_symlinks=False)
+
+
+def vault_of_another_user(bench: Bench) -> None:
+    prerequisites.require("root")
+    os.chown(bench.scene.vault_path, 65534, 0)
 
 
 def holds(name: str, content: bytes) -> Callable[[Bench], None]:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import prerequisites
 import tokens
 from bad_input.bench import SECRET, Bench
 from bad_input.preparations import (
@@ -28,6 +29,7 @@ from bad_input.preparations import (
     nothing,
     read_only_disk,
     two_halves,
+    vault_of_another_user,
     vault_replaced,
     written,
 )
@@ -241,6 +243,7 @@ OPTIONS = [
         "TokenMissing",
         ("encryption_key", "no-card", "hsm_token"),
         lambda b: b.approve(encryption_key=CARD.replace("/MODULE", tokens.SOFTHSM), encryption_key_pin=SECRET),
+        lambda b: prerequisites.require("softhsm2"),
     ),
     Row("recovery: bad request ID", "OptionError", ("request_id", "64"), lambda b: b.recover(request_id="1234")),
     Row("recovery: bad key ID", "OptionError", ("key_id", "64"), lambda b: b.recover(key_id="1234")),
@@ -292,7 +295,7 @@ VAULTS = [
         "VaultUnsafe",
         ("vault.path", "owner"),
         Bench.archive,
-        lambda b: os.chown(b.scene.vault_path, 65534, 0),
+        vault_of_another_user,
     ),
     Row(
         "a symlink",

@@ -12,6 +12,8 @@ import sys
 import time
 from pathlib import Path
 
+import pytest
+
 SERVER = Path(__file__).resolve().parents[2] / "tools" / "preload.py"
 ASKED = "served = 'preload' in open('/proc/self/cmdline').read()"
 MODULE = """
@@ -39,9 +41,11 @@ def test_a_module_sees_what_it_sees_in_a_python_of_its_own(tmp_path: Path) -> No
     assert run(MODULE, tmp_path, sys.executable, SERVER) == alone
 
 
+@pytest.mark.needs("namespaces")
 def test_what_a_running_python_cannot_change_takes_a_new_process(tmp_path: Path) -> None:
     module = f"{ASKED}\nprint(served)"
-    here = "{python} <module; LD_PRELOAD= {python} <module; unshare --net {python} <module"
+    unshare = "unshare --net" if os.geteuid() == 0 else "unshare --map-root-user --net"
+    here = "{python} <module; LD_PRELOAD= {python} <module; " + unshare + " {python} <module"
     printed, dummy = run(module, tmp_path, sys.executable, SERVER, shell=here)
     assert printed.split() == ["True", "False", "False"]
 

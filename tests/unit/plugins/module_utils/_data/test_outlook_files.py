@@ -52,6 +52,7 @@ def count(row: dict) -> tuple[int, int, int]:
 
 @pytest.mark.parametrize("version", [outlook_file.OLD, outlook_file.USUAL, outlook_file.COMPRESSED])
 @pytest.mark.parametrize("is_permuted", [False, True])
+@pytest.mark.needs("pst-utils")
 def test_mails_come_out(owner: Person, tmp_path: Path, is_permuted: bool, version: int) -> None:
     src, dest = tmp_path / "anna.pst", tmp_path / "out" / "anna"
     large = b"a long text, " * 10_000
@@ -74,6 +75,7 @@ def test_mails_come_out(owner: Person, tmp_path: Path, is_permuted: bool, versio
     assert not recover(owner, src, dest)["changed"]
 
 
+@pytest.mark.needs("pst-utils")
 def test_what_readpst_leaves_out_is_named(owner: Person, tmp_path: Path) -> None:
     """A mail that is in no folder; readpst says nothing of it."""
     src, dest = tmp_path / "anna.pst", tmp_path / "out" / "anna"
@@ -93,6 +95,7 @@ def test_one_in_a_mail(owner: Person, tmp_path: Path) -> None:
         assert mail_files.recover(mail, [owner.decryptor()]).status == status
 
 
+@pytest.mark.needs("pst-utils")
 def test_without_readpst(owner: Person, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It is asked for only when something is encrypted, and then by its package; installed, it is used."""
     exports, dest = tmp_path / "exports", tmp_path / "out" / "exports"
@@ -112,6 +115,7 @@ def test_without_readpst(owner: Person, tmp_path: Path, monkeypatch: pytest.Monk
     assert b"the plan" in (dest / "anna.pst.mails/Inbox/2.eml").read_bytes()
 
 
+@pytest.mark.needs("pst-utils")
 def test_the_same_file_gives_the_same_mails(owner: Person, tmp_path: Path) -> None:
     """Though readpst separates their parts by numbers of chance; what a killed run left is removed."""
     src = tmp_path / "anna.pst"
@@ -126,6 +130,7 @@ def test_the_same_file_gives_the_same_mails(owner: Person, tmp_path: Path) -> No
     assert len(contents[0]) == 3
 
 
+@pytest.mark.needs("pst-utils")
 def test_a_full_disk_is_an_obstacle(owner: Person, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of which readpst says nothing: the next run does the work."""
     src, dest = tmp_path / "anna.pst", tmp_path / "out" / "anna"

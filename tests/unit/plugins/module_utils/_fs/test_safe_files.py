@@ -358,6 +358,7 @@ print("left:", os.listdir(sys.argv[1]))
 """
 
 
+@pytest.mark.needs("namespaces")
 def test_full_disk_leaves_nothing(tmp_path):
     """On a file system of its own, in a mount namespace that ends with the process."""
     unshare = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "--map-root-user", "--mount"]

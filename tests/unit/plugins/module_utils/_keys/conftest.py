@@ -135,7 +135,11 @@ json.dump(answers, sys.stdout)
 """
 
 
-@pytest.fixture(scope="session", params=[sys.executable, "/usr/bin/python3"], ids=["new", "debian"])
+@pytest.fixture(
+    scope="session",
+    params=[sys.executable, pytest.param("/usr/bin/python3", marks=pytest.mark.needs("python3-cryptography"))],
+    ids=["new", "debian"],
+)
 def ask(request):
     """A function from {path: passphrase} to answers, by the tests' interpreter and by a Debian 12 host's."""
 

@@ -34,6 +34,8 @@ BITS = {
     "key_agreement": "03020308",
 }
 
+INTERPRETERS = [sys.executable, pytest.param("/usr/bin/python3", marks=pytest.mark.needs("python3-cryptography"))]
+
 MAKE = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
@@ -43,7 +45,7 @@ json.dump(made, sys.stdout)
 """
 
 
-@pytest.fixture(scope="module", params=[sys.executable, "/usr/bin/python3"], ids=["new", "debian"])
+@pytest.fixture(scope="module", params=INTERPRETERS, ids=["new", "debian"])
 def made(request):
     """A new key of every pair, as PEM, by both interpreters."""
     path = os.pathsep.join(entry for entry in sys.path if entry.endswith("collections"))
@@ -90,7 +92,7 @@ def test_gnutls_and_openssh_accept_them(made, shell, tmp_path):
             shell(f"ssh-keygen -y -P '' -f {path}")
 
 
-@pytest.mark.parametrize("interpreter", [sys.executable, "/usr/bin/python3"], ids=["new", "debian"])
+@pytest.mark.parametrize("interpreter", INTERPRETERS, ids=["new", "debian"])
 def test_encrypted_keys_open_with_openssl_and_keep_their_usage(shell, interpreter):
     path = os.pathsep.join(entry for entry in sys.path if entry.endswith("collections"))
     passphrase = "corréct horse"

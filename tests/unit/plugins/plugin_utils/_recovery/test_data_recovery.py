@@ -544,6 +544,7 @@ def test_wrong_options_are_told_before_anything_is_opened(case: Case, change: di
     assert not case.folder.exists()
 
 
+@pytest.mark.needs("pst-utils")
 def test_keys_at_hand_are_sealed_as_well(case: Case) -> None:
     """Without a request: the summary has no agents, and no vault is asked."""
     key = case.worker.folder / "own.key"
