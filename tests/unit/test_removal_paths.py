@@ -306,7 +306,7 @@ def test_only_private_key_authorizes_with_a_confirmation():
 def test_only_removal_check_supplies_the_confirmation():
     senders = set()
     for file, source in _read_sources().items():
-        if re.search(r"call\(\s*\"confirmed\"", source):
+        if re.search(r"(call|send)\(\s*(\"confirmed\"|[\w.]*CONFIRMED\b)", source):
             senders.add(file)
     controller = "plugin_utils/_tasks/private_key.py"
     assert senders == {controller}
@@ -316,6 +316,8 @@ def test_only_removal_check_supplies_the_confirmation():
     for _scope, node in _walk(ast.parse(_read_sources()[controller])):
         if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "confirmed":
             assigned.append(ast.unparse(node.value).partition("(")[0])
+        if isinstance(node, ast.keyword) and node.arg == "confirmed":
+            sent.append(ast.unparse(node.value))
         if isinstance(node, ast.Dict):
             sent += [ast.unparse(value) for key, value in zip(node.keys, node.values) if _is_confirmed(key)]
     assert assigned == ["removal_check.confirm"]

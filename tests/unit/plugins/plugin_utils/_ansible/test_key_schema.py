@@ -13,7 +13,7 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
 
-ISSUER = {"pki": {"role": "mail"}}
+ISSUER = {"tasks": "/issue.yml"}
 #: A key on a token, for which private_key also consumes ``archive`` and ``request``.
 ITEM = {
     "key": "pkcs11:token=hsm;object=mail?module-path=/lib/token.so",
@@ -52,7 +52,7 @@ def select(item, module):
 @pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)
 def test_every_option_reaches_each_of_its_consumers(name, module):
     selected = select({**ITEM, name: VALUES.get(name, "other")}, module)
-    is_overridden = name == "path"
+    is_overridden = name in ("path", "issuer_id")  # by the request and by the issuer
     assert (selected == select(ITEM, module)) == is_overridden
     for item in selected:
         assert set(item) <= read_suboptions(module)
