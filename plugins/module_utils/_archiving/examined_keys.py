@@ -34,6 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_cer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.ssh import SshPlaces
 
+#: Refusals for a lack of evidence, as opposed to evidence against the key.
+_LACK_OF_EVIDENCE = (UnknownUsageRefused, DeclaredUsageOnlyRefused)
+
 
 @dataclass(frozen=True)
 class Examined:
@@ -68,16 +71,15 @@ def open_tokens(task: HostTask[Options]) -> Iterator[Any]:
     # Not at the top: keys in files need nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_from_tokens
 
-    with keys_from_tokens.opened(
-        items, _receipts.choose_state_dir(task.params["state_dir"]), task.check_mode
-    ) as on_tokens:
-        yield on_tokens
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    with keys_from_tokens.opened(items, state_dir, task.check_mode) as token_keys:
+        yield token_keys
 
 
 def examine(
     task: HostTask[Options],
-    files: KeyReader,
-    on_tokens: Any,
+    reader: KeyReader,
+    token_keys: Any,
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
 ) -> tuple[list[Examined], list[str]]:
@@ -87,43 +89,61 @@ def examine(
         expected: The key references at which a missing key is lost.
         opened_before: The digests of the PKCS#12 files whose certificates an earlier step has evaluated.
     """
-    belongs = set(expected)
-    may_miss = [item["key"] for item in task.params["keys"]] if task.check_mode else belongs
-    read = keys_to_archive.read_all(task.params["keys"], may_miss, files, on_tokens)
-    existing = [(item, facts) for item, facts in zip(task.params["keys"], read) if facts]
+    items = task.params["keys"]
+    expected_locations = set(expected)
+    optional_locations = expected_locations
+    if task.check_mode:
+        optional_locations = {item["key"] for item in items}
+    all_facts = keys_to_archive.read_all(items, optional_locations, reader, token_keys)
+    existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
     keys_to_archive.check_repeated(existing)
     subjects = [_make_subject(item, facts) for item, facts in existing]
-    _check_absolute("search", task.params["search"])
-    _check_absolute("authorized_keys", task.params["authorized_keys"])
-    places = SshPlaces(extra=tuple(task.params["authorized_keys"]))
-    on_token = on_tokens.findings if on_tokens else None
-    # Each call has some of the keys, and these files may be the others'.
-    opened = frozenset(files.opened).union(opened_before)
-    inside = Findings((*files.certificates, *(on_token.certificates if on_token else ())), opened=opened)
-    gathered = evidences.gather(
-        subjects, _receipts.choose_state_dir(task.params["state_dir"]), task.params["search"], places, inside
-    )
-    evidence_of_each = iter(zip(gathered.evidence, gathered.receipts))
-    examined = [
-        judge_key(item, *next(evidence_of_each), on_tokens) if facts else _judge_missing(item, item["key"] in belongs)
-        for item, facts in zip(task.params["keys"], read)
-    ]
-    not_looked_at = (*gathered.not_looked_at, *(on_token.not_looked_at if on_token else ()))
-    return refuse_in_every_file(examined), [f"not examined for usage evidence: {text}" for text in not_looked_at]
+
+    token_findings = token_keys.findings if token_keys else Findings()
+    # Each call has only some of the keys, and these files may belong to the others.
+    opened = frozenset(reader.opened).union(opened_before)
+    findings = Findings((*reader.certificates, *token_findings.certificates), opened=opened)
+    gathered = _gather_evidence(task.params, subjects, findings)
+
+    evidence_with_receipts = zip(gathered.evidence, gathered.receipts)
+    examined = []
+    for item, facts in zip(items, all_facts):
+        if facts:
+            evidence, receipt = next(evidence_with_receipts)
+            examined.append(judge_key(item, evidence, receipt, token_keys))
+        else:
+            examined.append(_judge_missing(item, item["key"] in expected_locations))
+
+    skipped = [*gathered.not_looked_at, *token_findings.not_looked_at]
+    warnings = [f"not examined for usage evidence: {text}" for text in skipped]
+    return refuse_in_every_file(examined), warnings
+
+
+def _gather_evidence(params: Options, subjects: list[evidences.Subject], findings: Findings) -> evidences.Gathered:
+    """Search this host for evidence of the keys' usage, in addition to the certificates in ``findings``."""
+    _check_absolute("search", params["search"])
+    _check_absolute("authorized_keys", params["authorized_keys"])
+    ssh_paths = SshPlaces(extra=tuple(params["authorized_keys"]))
+    state_dir = _receipts.choose_state_dir(params["state_dir"])
+    return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings)
 
 
 def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
     """What refuses a key in one file refuses it in every other; mere lack of evidence hides no other refusal."""
-    ranked = sorted(
-        examined, key=lambda key: not isinstance(key.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused))
-    )
-    refusals = {key.evidence.facts.key_id: key.refusal for key in ranked if key.evidence and key.refusal}
-    return [
-        replace(key, refusal=refusals[key.evidence.facts.key_id], usage=None)
-        if key.evidence and key.evidence.facts.key_id in refusals
-        else key
-        for key in examined
-    ]
+    # The last refusal wins, so a mere lack of evidence hides no other refusal.
+    ranked = sorted(examined, key=lambda key: not isinstance(key.refusal, _LACK_OF_EVIDENCE))
+    refusals = {}
+    for key in ranked:
+        if key.evidence and key.refusal:
+            refusals[key.evidence.facts.key_id] = key.refusal
+
+    results = []
+    for key in examined:
+        if key.evidence and key.evidence.facts.key_id in refusals:
+            results.append(replace(key, refusal=refusals[key.evidence.facts.key_id], usage=None))
+        else:
+            results.append(key)
+    return results
 
 
 def _check_absolute(option: str, paths: list[str]) -> None:
@@ -134,27 +154,24 @@ def _check_absolute(option: str, paths: list[str]) -> None:
 
 
 def _make_subject(item: KeyItem, facts: KeyFacts) -> evidences.Subject:
-    return evidences.Subject(
-        facts,
-        "" if reference.is_token(item["key"]) else reference.parse_stored(item["key"])[0],
-        item["usage"],
-        (
-            *evidences.read_named(item["certificates"]),
-            *certificate_files.read_own(item.get("certificate"), facts.key_id, None),
-        ),
-        item["accept_declared_usage"],
-    )
+    path = ""
+    if not reference.is_token(item["key"]):
+        path = reference.parse_stored(item["key"])[0]
+    named = evidences.read_named(item["certificates"])
+    own = certificate_files.read_own(item.get("certificate"), facts.key_id, None)
+    return evidences.Subject(facts, path, item["usage"], (*named, *own), item["accept_declared_usage"])
 
 
-def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, on_tokens: Any) -> Examined:
+def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_keys: Any) -> Examined:
     """One existing key with its usage or its refusal."""
     try:
         usage = judge(evidence)
     except ArchiveRefusal as refusal:
         return Examined(item, evidence, receipt, refusal=refusal)
+
     try:
         if evidence.facts.container == "token":
-            on_tokens.require_wrappable(item)
+            token_keys.require_wrappable(item)
     except NotWrappable as refusal:
         if receipt is None:
             return Examined(item, evidence, refusal=refusal)
@@ -162,9 +179,9 @@ def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, on_tok
     return Examined(item, evidence, receipt, usage=usage)
 
 
-def _judge_missing(item: KeyItem, lost: bool) -> Examined:
+def _judge_missing(item: KeyItem, is_lost: bool) -> Examined:
     """A key that is lost, or does not exist yet (check mode) and is judged by what is declared."""
-    if lost:
+    if is_lost:
         return Examined(item, lost=True)
     try:
         judge_declared(item["key"], item["usage"])

@@ -68,7 +68,8 @@ class Archive:
         """The name of a row's file for the report; empty if the cell may be something else."""
         if line in self.names:
             return reading.show(self.names[line])
-        return self.rows[line].file if _FILE_NAME.fullmatch(self.rows[line].file) else ""
+        cell = self.rows[line].file
+        return cell if _FILE_NAME.fullmatch(cell) else ""
 
 
 @dataclass(frozen=True)
@@ -88,25 +89,46 @@ def read_archive(path: str, list_path: str) -> Archive:
     root = os.path.realpath(path)
     list_path = os.path.realpath(os.path.join(path, list_path))
     rows, warnings = import_list.read(list_path)
-    present = sorted(name for name in _walk(root) if os.path.join(root, name) != list_path)
-    alike: dict[str, list[str]] = {}
-    for name in present:
-        alike.setdefault(_fold(name), []).append(name)
-    names = {row.line: found for row in rows if (found := _find_file(row.file, alike))}
-    listed = [os.path.join(root, name) for name in names.values()]
-    linked = {os.path.relpath(os.path.realpath(path), root) for path in listed if os.path.islink(path)}
-    unlisted = sorted(set(present) - set(names.values()) - linked)
-    state = _digest_state([list_path, *listed])
-    return Archive(root, {row.line: row for row in rows}, names, unlisted, list_path, state, warnings)
+
+    existing_names = sorted(name for name in _walk(root) if os.path.join(root, name) != list_path)
+    names = _match_rows_to_files(rows, existing_names)
+    listed_paths = [os.path.join(root, name) for name in names.values()]
+
+    link_targets = set()
+    for listed_path in listed_paths:
+        if os.path.islink(listed_path):
+            link_targets.add(os.path.relpath(os.path.realpath(listed_path), root))
+    unlisted = sorted(set(existing_names) - set(names.values()) - link_targets)
+
+    state = _digest_state([list_path, *listed_paths])
+    rows_by_line = {row.line: row for row in rows}
+    return Archive(root, rows_by_line, names, unlisted, list_path, state, warnings)
 
 
 def _walk(root: str) -> Iterator[str]:
-    def refuse(error: OSError) -> None:
+
+    def raise_option_error(error: OSError) -> None:
         raise OptionError(f"path: {reading.show(error.filename)}: {error.strerror}; import as root (become: true)")
 
-    for directory, directories, files in os.walk(root, onerror=refuse):
-        links = [name for name in directories if os.path.islink(os.path.join(directory, name))]
-        yield from (os.path.join(directory, name)[len(root) :].lstrip("/") for name in (*files, *links))
+    for directory, subdirectories, files in os.walk(root, onerror=raise_option_error):
+        links = [name for name in subdirectories if os.path.islink(os.path.join(directory, name))]
+        for name in files + links:
+            path = os.path.join(directory, name)
+            yield path[len(root) :].lstrip("/")
+
+
+def _match_rows_to_files(rows: list[import_list.Row], existing_names: list[str]) -> dict[int, str]:
+    """Return the relative path of each row's file by line number, omitting rows that match no single file."""
+    names_by_normalized: dict[str, list[str]] = {}
+    for name in existing_names:
+        names_by_normalized.setdefault(_fold(name), []).append(name)
+
+    names_by_line = {}
+    for row in rows:
+        matching_name = _find_file(row.file, names_by_normalized)
+        if matching_name:
+            names_by_line[row.line] = matching_name
+    return names_by_line
 
 
 def _fold(name: str) -> str:
@@ -114,15 +136,18 @@ def _fold(name: str) -> str:
     return unicodedata.normalize("NFC", name).casefold().replace("\\", "/")
 
 
-def _find_file(cell: str, alike: dict[str, list[str]]) -> str | None:
+def _find_file(cell: str, names_by_normalized: dict[str, list[str]]) -> str | None:
     """The one file that a cell names. An absolute path may be that of another machine, so its end is compared."""
-    folded = _fold(cell)
-    parts = [part for part in folded.split("/") if part not in ("", ".")]
-    for start in range(len(parts) if _ABSOLUTE.match(folded) else 1):
-        found = alike.get("/".join(parts[start:]), [])
-        exact = [name for name in found if cell.replace("\\", "/").endswith(name)]
-        if found:
-            return (exact or found)[0] if len(exact or found) == 1 else None
+    normalized = _fold(cell)
+    segments = [segment for segment in normalized.split("/") if segment not in ("", ".")]
+    suffix_count = len(segments) if _ABSOLUTE.match(normalized) else 1
+    for start in range(suffix_count):
+        candidates = names_by_normalized.get("/".join(segments[start:]), [])
+        if not candidates:
+            continue
+        exact_matches = [name for name in candidates if cell.replace("\\", "/").endswith(name)]
+        matches = exact_matches or candidates
+        return matches[0] if len(matches) == 1 else None
     return None
 
 
@@ -138,35 +163,42 @@ def _digest_state(paths: Iterable[str]) -> str:
     return digest.hexdigest()
 
 
-def find_unlisted_pkcs12(archive: Archive) -> list[str]:
+def find_unlisted_pkcs12(source: Archive) -> list[str]:
     """The PKCS#12 files that no row names. Other readers report the files that cannot be read here."""
-    paths = (os.path.join(archive.root, name) for name in archive.unlisted)
-    contents = reading.read_present(paths, safe_files.DEFAULT_LIMIT, [])
-    return [reading.show(os.path.relpath(path, archive.root)) for path, content in contents if is_keystore(content)]
+    paths = (os.path.join(source.root, name) for name in source.unlisted)
+    names = []
+    for path, content in reading.read_present(paths, safe_files.DEFAULT_LIMIT, []):
+        if is_keystore(content):
+            names.append(reading.show(os.path.relpath(path, source.root)))
+    return names
 
 
-def read_file(archive: Archive, line: int) -> ListedFile:
+def read_file(source: Archive, line: int) -> ListedFile:
     """What a row's file holds; whatever is wrong with it is its ``problem``."""
-    if line not in archive.names:
+    if line not in source.names:
         return ListedFile(line, problem=FileMissing("the directory has no file of this name; correct the list"))
-    path = archive.locate(line)
+
+    path = source.locate(line)
     content = b""
     try:
         content = read_content(path)
-        bundle = _decrypt(content, archive.rows[line])
+        bundle = _decrypt(content, source.rows[line])
     except (FileError, KeyUnreadable) as error:
-        in_clear = (piece for piece in embedded.find(content) if isinstance(piece, bytes))
-        return ListedFile(line, certificates=_read_certificates(in_clear, path), problem=error)
+        unencrypted = (piece for piece in embedded.find(content) if isinstance(piece, bytes))
+        return ListedFile(line, certificates=_read_certificates(unencrypted, path), problem=error)
+
     certificates = _read_certificates(bundle.certificates, path)
     try:
         bundle.require_type()
         if len(certificates) < len(bundle.certificates):
             raise KeyUnreadable("a certificate in it is damaged, and may allow signing; export the file again")
-        if not reference.is_stored(path):  # a record with another location would make the file's removal a lost key
+        if not reference.is_stored(path):  # with any other name, the key would count as lost once the file is removed
             raise KeyUnreadable("its name does not end in .p12 or .pfx; rename it")
     except KeyUnreadable as error:
         return ListedFile(line, certificates=certificates, problem=error)
-    return ListedFile(line, tuple(key for dummy, key in bundle.keys.values()), certificates)
+
+    keys = tuple(key for _friendly_name, key in bundle.keys.values())
+    return ListedFile(line, keys, certificates)
 
 
 def _decrypt(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
@@ -177,6 +209,7 @@ def _decrypt(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
             return pkcs12_keys.read(content, password)
         except WrongPassphrase:
             continue
+
     if not row.password:
         raise WrongPassphrase("the file has a password; add it to the list")
     raise WrongPassphrase(

@@ -15,6 +15,7 @@ import io
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
@@ -25,6 +26,7 @@ _DELIMITERS = ",;\t|"
 _LIMIT = 64 * 1024 * 1024
 #: Titles, empty rows and Excel's ``sep=`` may precede the header.
 _HEADER_WITHIN = 50
+#: The encodings by byte order mark. UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
 _MARKS = {
     codecs.BOM_UTF32_LE: "utf-32",
     codecs.BOM_UTF32_BE: "utf-32",
@@ -57,7 +59,10 @@ class Row:
     @property
     def passwords(self) -> list[str]:
         """The password as it is written, then without what a spreadsheet may have put around it."""
-        return list(dict.fromkeys((self.password, _read_cell(self.password))))
+        cleaned = _read_cell(self.password)
+        if cleaned == self.password:
+            return [self.password]
+        return [self.password, cleaned]
 
 
 def read(path: str) -> tuple[list[Row], list[str]]:
@@ -72,6 +77,7 @@ def read(path: str) -> tuple[list[Row], list[str]]:
         raise OptionError(f"list: {error}") from error
     if existing is None:
         raise OptionError(f"list: {path} does not exist on this host; copy it to the host that has the PKCS#12 files")
+
     try:
         text, warnings = _decode(existing.content)
         rows = list(_parse(text))
@@ -79,6 +85,7 @@ def read(path: str) -> tuple[list[Row], list[str]]:
         raise OptionError(f"list: {path}: {error}") from None
     if not rows:
         raise OptionError(f"list: {path} has no rows below its header; add one for each PKCS#12 file")
+
     if existing.mode & 0o004:
         warnings.append("it has passwords, and its mode lets every user read it; run chmod o-r on it")
     return rows, [f"list: {path}: {warning}" for warning in warnings]
@@ -89,30 +96,50 @@ def _decode(content: bytes) -> tuple[str, list[str]]:
         raise OptionError("it is a spreadsheet workbook; save it as CSV UTF-8")
     if content.startswith(b"$ANSIBLE_VAULT"):
         raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
-    stated = next((name for mark, name in _MARKS.items() if content.startswith(mark)), None)
-    if stated is None and b"\0" in content[:64]:
-        stated = "utf-16-be" if content[:64:2].count(0) > content[1:64:2].count(0) else "utf-16-le"
+
+    encoding = _detect_encoding(content)
     try:
-        return content.decode(stated or "utf-8").lstrip("\ufeff"), []
+        return content.decode(encoding or "utf-8").lstrip("\ufeff"), []
     except UnicodeDecodeError:
-        if stated:
-            raise OptionError(f"it is not valid {stated.removesuffix('-sig')}; save it as CSV UTF-8") from None
+        if encoding:
+            raise OptionError(f"it is not valid {encoding.removesuffix('-sig')}; save it as CSV UTF-8") from None
+
     warning = "it is not UTF-8 and was read as Windows-1252; if names or passwords are wrong, save it as CSV UTF-8"
     return content.decode("cp1252", "replace"), [warning]
 
 
+def _detect_encoding(content: bytes) -> str | None:
+    """Return the encoding that a byte order mark or the zero bytes of UTF-16 indicate, or None."""
+    for byte_order_mark, encoding in _MARKS.items():
+        if content.startswith(byte_order_mark):
+            return encoding
+
+    sample = content[:64]
+    if b"\0" not in sample:
+        return None
+    zeros_at_even_offsets = sample[::2].count(0)
+    zeros_at_odd_offsets = sample[1::2].count(0)
+    return "utf-16-be" if zeros_at_even_offsets > zeros_at_odd_offsets else "utf-16-le"
+
+
 def _parse(text: str) -> Iterator[Row]:
     lines = io.StringIO(text.rstrip("\x1a"), newline="")
-    header_line, names, dialect = _find_header(lines)
-    positions = [names.index(column) for column in _COLUMNS]
+    header_line, column_names, dialect = _find_header(lines)
+    column_index = {column: column_names.index(column) for column in _COLUMNS}
+
     reader = csv.reader(lines, strict=True, **dialect)
     line = header_line + 1
     try:
         for cells in reader:
-            if any(cell.strip() for cell in cells[len(names) :]):
+            if any(cell.strip() for cell in cells[len(column_names) :]):
                 raise OptionError(f"line {line} has more cells than the header; put quotes around its password")
-            file, owner, password = ((cells + [""] * len(names))[position] for position in positions)
-            if (file + owner + password).strip() and _read_names(cells) != names:
+
+            padded_cells = cells + [""] * len(column_names)
+            file = padded_cells[column_index["file"]]
+            owner = padded_cells[column_index["owner"]]
+            password = padded_cells[column_index["password"]]
+            is_empty = not (file + owner + password).strip()
+            if not is_empty and _read_names(cells) != column_names:
                 yield Row(line, _read_cell(file), _read_cell(owner).replace("\xa0", " "), password)
             line = header_line + reader.line_num + 1
     except csv.Error:
@@ -123,17 +150,20 @@ def _parse(text: str) -> Iterator[Row]:
 
 def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
     """The header's line number, its names, and the options of ``csv.reader`` that it shows."""
-    for number, line in zip(range(1, _HEADER_WITHIN + 1), lines):
+    for number, line in enumerate(islice(lines, _HEADER_WITHIN), start=1):
         for delimiter in _DELIMITERS:
-            names = _read_names(line.split(delimiter))
-            if not set(_COLUMNS) <= set(names):
+            column_names = _read_names(line.split(delimiter))
+            if not set(_COLUMNS).issubset(column_names):
                 continue
-            if any(names.count(column) > 1 for column in _COLUMNS):
+            if any(column_names.count(column) > 1 for column in _COLUMNS):
                 raise OptionError(f"the header in line {number} has file, owner or password twice; rename one")
-            dialect = _Dialect(delimiter=delimiter, skipinitialspace=f"{delimiter} " in line)
-            names = _read_names(next(csv.reader([line], delimiter=delimiter, skipinitialspace=True)))
-            if set(_COLUMNS) <= set(names):
-                return number, names, dialect
+
+            # Parse the line again as CSV, because a quoted name may contain the delimiter.
+            cells = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
+            column_names = _read_names(cells)
+            if set(_COLUMNS).issubset(column_names):
+                dialect = _Dialect(delimiter=delimiter, skipinitialspace=f"{delimiter} " in line)
+                return number, column_names, dialect
     raise OptionError("it has no header with the columns file, owner and password; add this line: file,owner,password")
 
 
@@ -142,5 +172,6 @@ def _read_names(cells: list[str]) -> list[str]:
 
 
 def _read_cell(cell: str) -> str:
-    as_text = _AS_TEXT.fullmatch(cell.strip())
-    return as_text[1] if as_text else cell.strip()
+    text = cell.strip()
+    formula = _AS_TEXT.fullmatch(text)
+    return formula[1] if formula else text

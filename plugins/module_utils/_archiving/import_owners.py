@@ -18,9 +18,10 @@ _EMAIL_ADDRESS = "1.2.840.113549.1.9.1"
 _UPN = "1.3.6.1.4.1.311.20.2.3"
 _OTHER_NAME = 0xA0
 _RFC822_NAME = 0x81
+_EMPTY_SEQUENCE = b"\x30\x00"
 
 
-def choose(listed: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
+def choose(owners_by_line: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
     """The one owner of a key.
 
     Args:
@@ -30,15 +31,21 @@ def choose(listed: dict[int, str], certificates: Iterable[CertificateFacts]) -> 
     Raises:
         OptionError: there is none, or several.
     """
-    owners = set(listed.values()) - {""}
+    owners = set(owners_by_line.values()) - {""}
     if len(owners) > 1:
-        lines = ", ".join(str(line) for line, owner in listed.items() if owner)
+        lines = ", ".join(str(line) for line, owner in owners_by_line.items() if owner)
         raise OptionError(f"the lines {lines} of the list give this key different owners; give it one")
-    owners = owners or {address for facts in certificates if (address := _find_address(facts))}
+
+    if not owners:
+        for certificate in certificates:
+            address = _find_address(certificate)
+            if address:
+                owners.add(address)
     if len(owners) != 1:
         cause = "contain different addresses" if owners else "have no e-mail address or UPN"
         raise OptionError(f"the key's certificates {cause}; add its owner to the list")
-    (owner,) = owners
+
+    owner = owners.pop()
     try:
         names.check_name(owner, "the owner")
     except FormatError as error:
@@ -46,21 +53,36 @@ def choose(listed: dict[int, str], certificates: Iterable[CertificateFacts]) -> 
     return owner
 
 
-def _find_address(facts: CertificateFacts) -> str | None:
+def _find_address(certificate: CertificateFacts) -> str | None:
     """In lower case: owners are compared exactly, and CAs spell one address differently over the years."""
-    if facts.kind != certificate_parts.CERTIFICATE:
+    if certificate.kind != certificate_parts.CERTIFICATE:
         return None
     try:
-        return next(_list_addresses(certificate_parts.read(facts.der, tolerant=True)), b"").decode().strip().lower()
+        parts = certificate_parts.read(certificate.der, tolerant=True)
+        address = next(_list_addresses(parts), b"")
+        return address.decode().strip().lower()
     except (FormatError, ValueError, IndexError):  # then the list must name the owner
         return None
 
 
 def _list_addresses(parts: certificate_parts.Parts) -> Iterator[bytes]:
     """The e-mail addresses among the SANs, those in the subject, then the UPNs."""
-    alternative = der.read_sequence((parts.extensions or {}).get(_ALTERNATIVE_NAMES, b"\x30\x00"))
-    yield from (name.body for name in alternative if name.tag == _RFC822_NAME)
-    subject = [attribute.children() for relative in parts.fields[4].children() for attribute in relative.children()]
-    yield from (value.body for kind, value in subject if der.read_dotted(kind) == _EMAIL_ADDRESS)
-    others = [name.children() for name in alternative if name.tag == _OTHER_NAME]
-    yield from (der.read(value.body).body for kind, value in others if der.read_dotted(kind) == _UPN)
+    extensions = parts.extensions or {}
+    alternative_names = der.read_sequence(extensions.get(_ALTERNATIVE_NAMES, _EMPTY_SEQUENCE))
+    for name in alternative_names:
+        if name.tag == _RFC822_NAME:
+            yield name.body
+
+    subject = parts.fields[4]
+    attributes = []
+    for relative_name in subject.children():
+        for attribute in relative_name.children():
+            attributes.append(attribute.children())
+    for oid, value in attributes:
+        if der.read_dotted(oid) == _EMAIL_ADDRESS:
+            yield value.body
+
+    other_names = [name.children() for name in alternative_names if name.tag == _OTHER_NAME]
+    for oid, value in other_names:
+        if der.read_dotted(oid) == _UPN:
+            yield der.read(value.body).body

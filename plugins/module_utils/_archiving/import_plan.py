@@ -25,9 +25,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-#: Files that one process reads at a time, and files that a message names.
-_AT_ONCE, _NAMED = 16, 20
+#: The number of files that one process reads at a time.
+_AT_ONCE = 16
+#: The maximum number of files that a message names.
+_NAMED = 20
 _MOST_OTHER_FILES = 1_000_000
+
+#: Certificates by the secret ID of their key (``identity.secret_id``), and then by their DER encoding.
+_CertificateIndex = dict[str, dict[bytes, CertificateFacts]]
 
 
 @dataclass(frozen=True)
@@ -40,93 +45,123 @@ class _Surveyed:
     others: tuple[CertificateFacts, ...]
 
 
-def make_groups(archive: Archive) -> tuple[list[FileGroup], list[str]]:
+def make_groups(source: Archive) -> tuple[list[FileGroup], list[str]]:
     """The groups in the order of the list, and warnings.
 
     Raises:
         OptionError, EvidenceNotReadable: a file that is not in the list may hide a certificate.
     """
-    findings = _search_other_files(archive)
-    elsewhere: dict[str, dict[bytes, CertificateFacts]] = {}
-    _add_certificates(elsewhere, findings.certificates)
-    lines_of: dict[str, list[int]] = {}
+    findings = _search_other_files(source)
+    external_certificates: _CertificateIndex = {}
+    _add_certificates(external_certificates, findings.certificates)
+
     files: dict[int, _Surveyed] = {}
-    for file in _survey(archive):
-        _add_certificates(elsewhere, file.others)
+    lines_by_secret_id: dict[str, list[int]] = {}
+    for file in _survey(source):
+        _add_certificates(external_certificates, file.others)
         files[file.line] = _Surveyed(file.line, file.secret_ids, file.own, ())
         for secret_id in file.secret_ids:
-            lines_of.setdefault(secret_id, []).append(file.line)
-    groups = [_describe(members, elsewhere) for members in _connect(files, lines_of)]
-    return groups, [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
+            lines_by_secret_id.setdefault(secret_id, []).append(file.line)
+
+    groups = [_describe(members, external_certificates) for members in _connect(files, lines_by_secret_id)]
+    warnings = [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
+    return groups, warnings
 
 
-def _search_other_files(archive: Archive) -> folder_certificates.Findings:
-    if unlisted := import_files.find_unlisted_pkcs12(archive):
-        missing = [str(line) for line in archive.rows if line not in archive.names]
-        hint = f". These lines of the list name no file: {_list_some(missing)}" if missing else ""
+def _search_other_files(source: Archive) -> folder_certificates.Findings:
+    unlisted = import_files.find_unlisted_pkcs12(source)
+    if unlisted:
+        lines_without_file = [str(line) for line in source.rows if line not in source.names]
+        hint = ""
+        if lines_without_file:
+            hint = f". These lines of the list name no file: {_list_some(lines_without_file)}"
         raise OptionError(
-            f"list: {len(unlisted)} PKCS#12 file(s) in {archive.root} are not in the list, and may show that a listed "
+            f"list: {len(unlisted)} PKCS#12 file(s) in {source.root} are not in the list, and may show that a listed "
             f"key signs: {_list_some(unlisted)}. Add them, with an empty password if it is unknown, or move them "
             f"elsewhere{hint}"
         )
-    listed = [archive.locate(line) for line in archive.names]
+
+    key_directories = {source.root}
+    skipped_paths = {source.list_path}
+    for line in source.names:
+        path = source.locate(line)
+        key_directories.add(os.path.dirname(path))
+        skipped_paths.add(path)
+        if os.path.islink(path):
+            skipped_paths.add(os.path.realpath(path))
+
     findings = folder_certificates.search(
-        [archive.root],
-        own={archive.root, *map(os.path.dirname, listed)},
-        max_files=_MOST_OTHER_FILES,
-        skipped=frozenset([archive.list_path, *listed, *map(os.path.realpath, filter(os.path.islink, listed))]),
+        [source.root], own=key_directories, max_files=_MOST_OTHER_FILES, skipped=frozenset(skipped_paths)
     )
     if findings.obstacles:
+        problems = [obstacle.text for obstacle in findings.obstacles]
         raise EvidenceNotReadable(
             "path: files that are not in the list may be certificates of listed keys, and cannot be read: "
-            f"{_list_some([obstacle.text for obstacle in findings.obstacles])}. Fix them, or move them elsewhere"
+            f"{_list_some(problems)}. Fix them, or move them elsewhere"
         )
     return findings
 
 
-def _survey(archive: Archive) -> Iterator[_Surveyed]:
-    def survey(lines: list[int]) -> list[_Surveyed]:
-        return [_survey_file(import_files.read_file(archive, line)) for line in lines]
+def _survey(source: Archive) -> Iterator[_Surveyed]:
 
-    lines = list(archive.rows)
-    tasks = (lines[start : start + _AT_ONCE] for start in range(0, len(lines), _AT_ONCE))
-    for files in process_pool.work_in_order(survey, tasks, process_pool.count_processes()):
-        yield from files
+    def summarize_chunk(lines: list[int]) -> list[_Surveyed]:
+        return [_survey_file(import_files.read_file(source, line)) for line in lines]
+
+    lines = list(source.rows)
+    chunks = (lines[start : start + _AT_ONCE] for start in range(0, len(lines), _AT_ONCE))
+    for summaries in process_pool.work_in_order(summarize_chunk, chunks, process_pool.count_processes()):
+        yield from summaries
 
 
 def _survey_file(file: import_files.ListedFile) -> _Surveyed:
     secret_ids = frozenset(identity.secret_id(key.facts.public_key) for key in file.keys)
-    own = frozenset(canonical.hash_bytes(facts.der) for facts in file.certificates if facts.secret_id in secret_ids)
-    others = tuple(facts for facts in file.certificates if facts.secret_id not in secret_ids)
-    return _Surveyed(file.line, secret_ids, own, others)
+    own_digests = set()
+    other_certificates = []
+    for certificate in file.certificates:
+        if certificate.secret_id in secret_ids:
+            own_digests.add(canonical.hash_bytes(certificate.der))
+        else:
+            other_certificates.append(certificate)
+    return _Surveyed(file.line, secret_ids, frozenset(own_digests), tuple(other_certificates))
 
 
-def _add_certificates(known: dict[str, dict[bytes, CertificateFacts]], new: Iterable[CertificateFacts]) -> None:
-    for facts in new:
-        known.setdefault(facts.secret_id, {}).setdefault(facts.der, facts)
+def _add_certificates(index: _CertificateIndex, certificates: Iterable[CertificateFacts]) -> None:
+    for certificate in certificates:
+        certificates_of_key = index.setdefault(certificate.secret_id, {})
+        certificates_of_key.setdefault(certificate.der, certificate)
 
 
-def _connect(files: dict[int, _Surveyed], lines_of: dict[str, list[int]]) -> Iterator[list[_Surveyed]]:
+def _connect(files: dict[int, _Surveyed], lines_by_secret_id: dict[str, list[int]]) -> Iterator[list[_Surveyed]]:
     """The files that share keys, directly or through other files. Both arguments are consumed."""
-    for first in list(files):
+    for first_line in list(files):
         members = []
-        waiting = [first]
-        while waiting:
-            if file := files.pop(waiting.pop(), None):
-                members.append(file)
-                waiting += [line for secret_id in file.secret_ids for line in lines_of.pop(secret_id, ())]
+        pending_lines = [first_line]
+        while pending_lines:
+            line = pending_lines.pop()
+            file = files.pop(line, None)
+            if file is None:
+                continue
+            members.append(file)
+            for secret_id in file.secret_ids:
+                connected_lines = lines_by_secret_id.pop(secret_id, [])
+                pending_lines.extend(connected_lines)
         if members:
             yield members
 
 
-def _describe(members: list[_Surveyed], elsewhere: dict[str, dict[bytes, CertificateFacts]]) -> FileGroup:
-    own = {digest for file in members for digest in file.own}
-    evidence = [
-        [facts.source, canonical.encode(facts.public_der)]
-        for secret_id in sorted({secret_id for file in members for secret_id in file.secret_ids})
-        for facts in elsewhere.get(secret_id, {}).values()
-        if canonical.hash_bytes(facts.der) not in own
-    ]
+def _describe(members: list[_Surveyed], external_certificates: _CertificateIndex) -> FileGroup:
+    own_digests: set[str] = set()
+    secret_ids: set[str] = set()
+    for file in members:
+        own_digests.update(file.own)
+        secret_ids.update(file.secret_ids)
+
+    evidence = []
+    for secret_id in sorted(secret_ids):
+        for certificate in external_certificates.get(secret_id, {}).values():
+            if canonical.hash_bytes(certificate.der) not in own_digests:
+                evidence.append([certificate.source, canonical.encode(certificate.public_der)])
+
     group = FileGroup(lines=sorted(file.line for file in members))
     if evidence:
         group["evidence"] = evidence
@@ -134,5 +169,7 @@ def _describe(members: list[_Surveyed], elsewhere: dict[str, dict[bytes, Certifi
 
 
 def _list_some(texts: list[str]) -> str:
-    more = f" and {len(texts) - _NAMED} more" if texts[_NAMED:] else ""
-    return ", ".join(texts[:_NAMED]) + more
+    joined = ", ".join(texts[:_NAMED])
+    if len(texts) > _NAMED:
+        joined += f" and {len(texts) - _NAMED} more"
+    return joined

@@ -43,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     usages,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
 
 _NO_CERTIFICATE = "no certificate shows what this key is for; put its certificate into the directory, and run again"
 
@@ -61,61 +61,82 @@ class ImportedKey:
 
 
 def examine(
-    archive: Archive, groups: Sequence[FileGroup], state_dir: str
+    source: Archive, groups: Sequence[FileGroup], state_dir: str
 ) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
     """The keys of these groups, the files without any, and warnings."""
-    files = [import_files.read_file(archive, line) for group in groups for line in group["lines"]]
-    held = [(file, key) for file in files for key in file.keys]
-    subjects = [evidence_gathering.Subject(key.facts, archive.locate(file.line)) for file, key in held]
+    files = []
+    for group in groups:
+        for line in group["lines"]:
+            files.append(import_files.read_file(source, line))
+
+    keys_with_files = []
+    subjects = []
+    owners_by_key_id: dict[str, dict[int, str]] = {}
+    for file in files:
+        for key in file.keys:
+            keys_with_files.append((file, key))
+            subjects.append(evidence_gathering.Subject(key.facts, source.locate(file.line)))
+            owners_by_line = owners_by_key_id.setdefault(key.facts.key_id, {})
+            owners_by_line[file.line] = source.rows[file.line].owner
     gathered = evidence_gathering.gather(subjects, state_dir, findings=_pool(files, groups, subjects))
-    examined = examined_keys.refuse_in_every_file(
-        [
-            _judge(_make_reference(archive, file, key), evidence, receipt)
-            for (file, key), evidence, receipt in zip(held, gathered.evidence, gathered.receipts)
-        ]
-    )
-    listed: dict[str, dict[int, str]] = {}
-    for file, key in held:
-        listed.setdefault(key.facts.key_id, {})[file.line] = archive.rows[file.line].owner
-    keys = [
-        _add_owner(ImportedKey(file.line, key, evidence, verdict), listed[key.facts.key_id])
-        for (file, key), evidence, verdict in zip(held, gathered.evidence, examined)
-    ]
+
+    verdicts = []
+    for (file, key), evidence, receipt in zip(keys_with_files, gathered.evidence, gathered.receipts):
+        verdicts.append(_judge(_make_reference(source, file, key), evidence, receipt))
+    verdicts = examined_keys.refuse_in_every_file(verdicts)
+
+    keys = []
+    for (file, key), evidence, verdict in zip(keys_with_files, gathered.evidence, verdicts):
+        imported = ImportedKey(file.line, key, evidence, verdict)
+        keys.append(_add_owner(imported, owners_by_key_id[key.facts.key_id]))
+
+    files_without_keys = [file for file in files if not file.keys]
     warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
-    return keys, [file for file in files if not file.keys], warnings
+    return keys, files_without_keys, warnings
 
 
 def _pool(files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[evidence_gathering.Subject]) -> Findings:
     """All certificates for these keys. The plan has searched their directories, so that is not repeated."""
-    elsewhere = [
-        certificate_reading.read_tolerantly(canonical.decode(text), source)
-        for group in groups
-        for source, text in group.get("evidence", ())
-    ]
-    inside = [facts for file in files for facts in file.certificates]
-    return Findings((*inside, *elsewhere), read_folders=frozenset(os.path.dirname(each.path) for each in subjects))
+    certificates: list[CertificateFacts] = []
+    for file in files:
+        certificates.extend(file.certificates)
+    for group in groups:
+        for origin, encoded in group.get("evidence", ()):
+            certificates.append(certificate_reading.read_tolerantly(canonical.decode(encoded), origin))
+
+    directories = frozenset(os.path.dirname(subject.path) for subject in subjects)
+    return Findings(tuple(certificates), read_folders=directories)
 
 
-def _make_reference(archive: Archive, file: ListedFile, key: PrivateKey) -> str:
-    path = reading.show(archive.locate(file.line))
-    return f"{path}#{key.facts.key_id[:16]}" if len(file.keys) > 1 else path
+def _make_reference(source: Archive, file: ListedFile, key: PrivateKey) -> str:
+    path = reading.show(source.locate(file.line))
+    if len(file.keys) > 1:
+        return f"{path}#{key.facts.key_id[:16]}"
+    return path
 
 
-def _judge(reference: str, evidence: Evidence, receipt: Receipt | None) -> Examined:
-    usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm) if evidence.own else None
-    item = keys_to_archive.make_default_item(reference)
+def _judge(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> Examined:
+    usage = None
+    if evidence.own:
+        usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
+    item = keys_to_archive.make_default_item(key_reference)
     examined = examined_keys.judge_key(item, replace(evidence, declared_usage=usage), receipt, None)
+
     if not evidence.own and isinstance(examined.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused)):
-        return replace(examined, refusal=type(examined.refusal)(_NO_CERTIFICATE))  # an import declares no usage
+        # The usual messages advise declaring a usage, which an import cannot do.
+        refusal_class = type(examined.refusal)
+        return replace(examined, refusal=refusal_class(_NO_CERTIFICATE))
     return examined
 
 
-def _add_owner(key: ImportedKey, listed: dict[int, str]) -> ImportedKey:
+def _add_owner(key: ImportedKey, owners_by_line: dict[int, str]) -> ImportedKey:
     """A refused key needs no owner."""
     try:
-        return replace(key, owner=import_owners.choose(listed, key.evidence.own))
+        return replace(key, owner=import_owners.choose(owners_by_line, key.evidence.own))
     except OptionError as error:
-        return key if key.examined.refusal else replace(key, problem=error)
+        if key.examined.refusal:
+            return key
+        return replace(key, problem=error)
 
 
 def prove(key: ImportedKey) -> ImportedKey:
@@ -132,16 +153,19 @@ def prove(key: ImportedKey) -> ImportedKey:
 def describe_key(key: ImportedKey) -> KeyDescription:
     """For the report: the subject and expiry of its last certificate, and whether a certificate lets it decrypt."""
     certificates = [facts for facts in key.evidence.own if facts.kind == certificate_parts.CERTIFICATE]
-    described = [describe.describe_subject_and_end(facts) for facts in certificates]
-    last = max(described, key=lambda row: row["not_after"] or "", default=None)
-    encrypts = any(
-        not usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
-        and (not facts.key_usage or not usages.NONSIGNING_BITS.isdisjoint(facts.key_usage))
-        for facts in certificates
-    )
-    can_decrypt = not _algorithms.can_only_sign(key.key.facts.algorithm)
-    return KeyDescription(
-        subject=last["subject"] if last else None,
-        not_after=last["not_after"] if last else None,
-        may_decrypt=can_decrypt and (encrypts or not certificates),
-    )
+    descriptions = [describe.describe_subject_and_end(certificate) for certificate in certificates]
+    latest = max(descriptions, key=lambda description: description["not_after"] or "", default=None)
+
+    is_certified_for_encryption = any(_allows_data_encryption(certificate) for certificate in certificates)
+    type_can_decrypt = not _algorithms.can_only_sign(key.key.facts.algorithm)
+    may_decrypt = type_can_decrypt and (is_certified_for_encryption or not certificates)
+    if not latest:
+        return KeyDescription(subject=None, not_after=None, may_decrypt=may_decrypt)
+    return KeyDescription(subject=latest["subject"], not_after=latest["not_after"], may_decrypt=may_decrypt)
+
+
+def _allows_data_encryption(certificate: CertificateFacts) -> bool:
+    """Return whether a certificate is not for TLS, and has either no key usage or one that permits encryption."""
+    if usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
+        return False
+    return not certificate.key_usage or not usages.NONSIGNING_BITS.isdisjoint(certificate.key_usage)

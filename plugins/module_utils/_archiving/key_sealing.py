@@ -28,67 +28,73 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
 
-#: A key's owner, and the groups that can recover it.
-_Owned = tuple[str, tuple[RecoveryGroup, ...]]
-
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.SealReply, None]:
     """Seal the keys for which the controller sent a possession challenge."""
-    with open_tokens(task) as on_tokens:
-        return FlowResult(False, [], relay=protocol.SealReply(sealed=_seal_keys(task, on_tokens)))
+    with open_tokens(task) as token_keys:
+        sealed = _seal_keys(task, token_keys)
+    return FlowResult(False, [], relay=protocol.SealReply(sealed=sealed))
 
 
-def _seal_keys(task: HostTask[protocol.Options], on_tokens: Any) -> dict[str, protocol.RelayedKey]:
+def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, protocol.RelayedKey]:
     groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
-    files = KeyReader()
-    examined, _warnings = examine(task, files, on_tokens, opened_before=request.get("opened", ()))
-    wanted = {
-        key.evidence.facts.key_id: key for key in examined if key.evidence and key.evidence.facts.key_id in challenges
-    }
-    if set(wanted) != set(challenges):
+    reader = KeyReader()
+    examined, _warnings = examine(task, reader, token_keys, opened_before=request.get("opened", ()))
+
+    requested = {}
+    for key in examined:
+        if key.evidence and key.evidence.facts.key_id in challenges:
+            requested[key.evidence.facts.key_id] = key
+    if set(requested) != set(challenges):
         raise StateError("a key was replaced while it was being archived: run again")
+
     sealed = {}
-    for key_id, key in wanted.items():
-        if key.refusal:  # judged again, because the evidence may have changed since the first step
+    for key_id, key in requested.items():
+        if key.refusal:  # the evidence may have changed since the first step
             raise key.refusal
-        owned = (task.params["key_owner"], groups)
+        key_owner = task.params["key_owner"]
         if reference.is_token(key.item["key"]):
-            sealed[key_id] = _encode(*on_tokens.seal(key.item, str(key.usage), owned, challenges[key_id]))
+            sealed_key, answer = token_keys.seal(key.item, str(key.usage), key_owner, groups, challenges[key_id])
+            sealed[key_id] = _encode(sealed_key, answer)
         else:
-            sealed[key_id] = _seal_file(key, files, owned, challenges[key_id])
+            sealed[key_id] = _seal_file(key, reader, key_owner, groups, challenges[key_id])
     return sealed
 
 
-def _seal_file(examined: Examined, files: KeyReader, owned: _Owned, challenge: Challenge) -> protocol.RelayedKey:
+def _seal_file(
+    examined: Examined, reader: KeyReader, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
+) -> protocol.RelayedKey:
     item = examined.item
     evidence = examined.evidence
-    key, private_key = files.load_sound(item["key"], item["passphrase"])
+    key, private_key = reader.load_sound(item["key"], item["passphrase"])
     if evidence is None or key.facts.key_id != evidence.facts.key_id:
         raise StateError(f"{item['key']} was replaced while it was being archived: run again")
-    return seal_loaded(key, private_key, str(examined.usage), owned, challenge)
+    return seal_loaded(key, private_key, str(examined.usage), key_owner, groups, challenge)
 
 
 def seal_loaded(
-    key: PrivateKey, private_key: object, usage: str, owned: _Owned, challenge: Challenge
+    key: PrivateKey,
+    private_key: object,
+    usage: str,
+    key_owner: str,
+    groups: tuple[RecoveryGroup, ...],
+    challenge: Challenge,
 ) -> protocol.RelayedKey:
     """An item of ``sealed``, for an eligible key that was fully checked; ``owned`` is its owner and the groups."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
-    return _encode(seal(key, usage, *owned), answer)
+    return _encode(seal(key, usage, key_owner, groups), answer)
 
 
 def _encode(key: SealedKey, answer: str) -> protocol.RelayedKey:
-    groups: list[protocol.RelayedGroup] = [
-        {
-            "kek_id": group.kek_id,
-            "shares": [
-                {"share_digest": share.share_digest, "message": canonical.encode(share.message)}
-                for share in group.shares
-            ],
-        }
-        for group in key.groups
-    ]
+    groups: list[protocol.RelayedGroup] = []
+    for group in key.groups:
+        shares: list[protocol.RelayedShare] = []
+        for share in group.shares:
+            shares.append({"share_digest": share.share_digest, "message": canonical.encode(share.message)})
+        groups.append({"kek_id": group.kek_id, "shares": shares})
+
     return {
         "key_id": key.key_id,
         "usage": key.usage,

@@ -55,6 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)
@@ -74,19 +75,23 @@ class TokenKeys:
     """
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
-        pool = token_facts.Pool(token_object for token in tokens.all for token_object in token.objects)
+        objects: list[TokenObject] = []
+        for token in tokens.all:
+            objects.extend(token.objects)
+        pool = token_facts.Pool(objects)
+
         self._keys = {item["key"]: _find(item, tokens.of(item["key"]), pool) for item in items}
         self.findings = _gather_findings(tokens)
         self._wrappers: dict[int, Wrapper] = {}
 
-    def facts(self, item: KeyItem, may_miss: bool) -> KeyFacts | None:
+    def facts(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
         """The public facts of an item's key; None where there is none and it may miss.
 
         Raises:
             KeyNotFound: there is none.
         """
         key = self._keys[item["key"]]
-        if key.facts is None and not may_miss:
+        if key.facts is None and not missing_ok:
             raise KeyNotFound(
                 f"{item['key']}: there is no such private key on the token; generate it with private_key first"
             )
@@ -112,7 +117,7 @@ class TokenKeys:
         self._wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
 
     def seal(
-        self, item: KeyItem, usage: str, owned: tuple[str, tuple[RecoveryGroup, ...]], challenge: Challenge
+        self, item: KeyItem, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
     ) -> tuple[SealedKey, str]:
         """The sealed key of an eligible item, and the answer to its possession challenge.
 
@@ -125,14 +130,14 @@ class TokenKeys:
             StateError: the key does not exist any more.
             PossessionNotProven: the challenge is not for this key.
         """
-        key_owner, groups = owned
         require_wrapping(groups)
         key = self._keys[item["key"]]
         if key.token is None or key.private is None or key.facts is None:
             raise StateError(f"{item['key']} was removed while it was being archived: run again")
+
         wrapper = self._wrapper(key.token)
         wrapped = wrapper.wrap(key.private.handle, repr(key.private.label))  # 1
-        for_agents = _wrap_for_agents(wrapper, wrapped, key.facts.key_id, key_owner, groups)
+        for_agents = _wrap_for_agents(wrapper, wrapped, key.facts.key_id, key_owner, groups)  # 2
         token_key = TokenKey(key.facts, wrapped.wrapping, wrapped.blob, for_agents)
         answer = possession.answer_challenge(card.make_usable(key.private), key.facts.key_id, challenge)
         return seal_token_key(token_key, usage, key_owner, groups), answer  # 3
@@ -148,13 +153,15 @@ def _wrap_for_agents(
 ) -> dict[tuple[str, str], WrappedKey]:
     """2: K for every agent of every group."""
     wrapped_keys = {}
-    for group, agent in [(every, member) for every in groups for member in every.agents]:
-        to = cms_parts.read_certificate_recipient(agent.wrapping_certificate)
-        oaep_hash, ciphertext = wrapper.wrap_to(wrapped.session_key, to.spki)
-        mac = wrapper.prove(wrapped.session_key, write_statement(key_id, key_owner, group.name, agent.agent_id))
-        wrapped_keys[group.name, agent.agent_id] = WrappedKey(
-            wrapped.wrapping, canonical.hash_bytes(to.spki), oaep_hash, ciphertext, mac
-        )
+    for group in groups:
+        for agent in group.agents:
+            recipient = cms_parts.read_certificate_recipient(agent.wrapping_certificate)
+            oaep_hash, ciphertext = wrapper.wrap_to(wrapped.session_key, recipient.spki)
+            statement = write_statement(key_id, key_owner, group.name, agent.agent_id)
+            mac = wrapper.prove(wrapped.session_key, statement)
+            wrapped_keys[group.name, agent.agent_id] = WrappedKey(
+                wrapped.wrapping, canonical.hash_bytes(recipient.spki), oaep_hash, ciphertext, mac
+            )
     return wrapped_keys
 
 
@@ -169,8 +176,9 @@ def opened(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[T
         OptionError: an option that is for files is given, or no PIN.
         KeyReferenceError, TokenError, WrongPin: as OpenTokens.
     """
-    lock_in = lock_folder(state_dir, check_mode)
-    with OpenTokens([_read_item(item) for item in items], lock_in, missing_ok=check_mode) as tokens:
+    lock_directory = lock_folder(state_dir, check_mode)
+    requested = [_read_item(item) for item in items]
+    with OpenTokens(requested, lock_directory, missing_ok=check_mode) as tokens:
         for token in tokens.all:
             token.survey(in_full=True)
             token.objects = [token_halves.judge_as_seen(token_object) for token_object in token.objects]
@@ -185,21 +193,35 @@ def _read_item(item: KeyItem) -> Asked:
 
 
 def _find(item: KeyItem, token: OpenToken | None, pool: token_facts.Pool) -> _Key:
-    pair = token.key(reference.parse(item["key"]).uri) if token else None
-    private = pair.private if pair else None
-    return _Key(token, private, pool.facts(token_facts.facts_of(private)) if private else None)
+    if not token:
+        return _Key(None, None)
+    pair = token.key(reference.parse(item["key"]).uri)
+    if not pair or not pair.private:
+        return _Key(token, None)
+    return _Key(token, pair.private, pool.facts(token_facts.facts_of(pair.private)))
 
 
 def _gather_findings(tokens: OpenTokens) -> Findings:
-    readings = [token_certificates.read(token.objects, token.facts) for token in tokens.all]
-    nameless = [
-        reading.show(f"the key {private.label!r} on the token {token.facts.label!r}")
-        + ": it can sign, and the token does not expose its public key, so it cannot be identified"
-        for token in tokens.all
-        for private in token.objects
-        if private.kind == "private_key"
-        and (private.key_id is None or private.problem)
-        and token_facts.may_sign(private.attributes)
-    ]
-    certificates = tuple(certificate for readable, dummy in readings for certificate in readable)
-    return Findings(certificates, (*(text for dummy, problems in readings for text in problems), *nameless))
+    certificates: list[CertificateFacts] = []
+    warnings: list[str] = []
+    for token in tokens.all:
+        readable, problems = token_certificates.read(token.objects, token.facts)
+        certificates.extend(readable)
+        warnings.extend(problems)
+
+    for token in tokens.all:
+        for token_object in token.objects:
+            if _is_unidentified_signing_key(token_object):
+                name = reading.show(f"the key {token_object.label!r} on the token {token.facts.label!r}")
+                warnings.append(
+                    name + ": it can sign, and the token does not expose its public key, so it cannot be identified"
+                )
+    return Findings(tuple(certificates), tuple(warnings))
+
+
+def _is_unidentified_signing_key(token_object: TokenObject) -> bool:
+    if token_object.kind != "private_key":
+        return False
+    if token_object.key_id is not None and not token_object.problem:
+        return False
+    return token_facts.may_sign(token_object.attributes)

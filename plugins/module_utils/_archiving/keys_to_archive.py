@@ -39,7 +39,9 @@ def make_default_item(key: str) -> KeyItem:
     )
 
 
-def read_all(items: list[KeyItem], may_miss: Iterable[str], files: KeyReader, on_tokens: Any) -> list[KeyFacts | None]:
+def read_all(
+    items: list[KeyItem], optional_locations: Iterable[str], reader: KeyReader, token_keys: Any
+) -> list[KeyFacts | None]:
     """The public facts of each item's key; None where there is none and that is no error.
 
     Args:
@@ -49,33 +51,39 @@ def read_all(items: list[KeyItem], may_miss: Iterable[str], files: KeyReader, on
         KeyUnreadable, WrongPassphrase: one sentence for each such file, since people have many of them.
         KeyNotFound, OptionError: for the first one.
     """
-    absent = frozenset(may_miss)
+    optional = frozenset(optional_locations)
     facts: list[KeyFacts | None] = []
-    unread: list[KeyUnreadable] = []
+    errors: list[KeyUnreadable] = []
     for item in items:
         try:
-            facts.append(_read(item, item["key"] in absent, files, on_tokens))
+            facts.append(_read(item, item["key"] in optional, reader, token_keys))
         except KeyUnreadable as error:
-            unread.append(error)
-    if len(unread) > 1:
-        kind = WrongPassphrase if all(isinstance(error, WrongPassphrase) for error in unread) else KeyUnreadable
-        more = f"; and {len(unread) - _MOST_REPORTED} more" if len(unread) > _MOST_REPORTED else ""
-        messages = "; ".join(str(error) for error in unread[:_MOST_REPORTED])
-        raise kind(f"{len(unread)} of {len(items)} keys cannot be read: {messages}{more}")
-    if unread:
-        raise unread[0]
-    return facts
+            errors.append(error)
+
+    if not errors:
+        return facts
+    if len(errors) == 1:
+        raise errors[0]
+
+    messages = "; ".join(str(error) for error in errors[:_MOST_REPORTED])
+    if len(errors) > _MOST_REPORTED:
+        messages += f"; and {len(errors) - _MOST_REPORTED} more"
+    message = f"{len(errors)} of {len(items)} keys cannot be read: {messages}"
+    if all(isinstance(error, WrongPassphrase) for error in errors):
+        raise WrongPassphrase(message)
+    raise KeyUnreadable(message)
 
 
-def _read(item: KeyItem, may_miss: bool, files: KeyReader, on_tokens: Any) -> KeyFacts | None:
+def _read(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
     """The public facts of an item's key; None where there is none and that is no error."""
     if reference.is_token(item["key"]):
-        facts: KeyFacts | None = on_tokens.facts(item, may_miss)
+        facts: KeyFacts | None = token_keys.facts(item, missing_ok)
         return facts
+
     if item["pin"] is not None:
         raise OptionError(f"pin: {item['key']} is a key file, which may have a passphrase: give passphrase")
-    facts = files.facts(item["key"], item["passphrase"])
-    if facts is not None or may_miss:
+    facts = reader.facts(item["key"], item["passphrase"])
+    if facts is not None or missing_ok:
         return facts
     if reference.is_stored(item["key"]):
         raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
@@ -87,15 +95,18 @@ def check_repeated(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
 
     PKCS#12 files may repeat a key: a renewed certificate comes in another one.
     """
-    first: dict[str, tuple[KeyItem, KeyFacts]] = {}
+    first_by_key_id: dict[str, tuple[KeyItem, KeyFacts]] = {}
     for item, facts in existing:
-        other, others = first.setdefault(facts.key_id, (item, facts))
-        is_copy = facts.container == others.container == "pkcs12"
-        says_same = (
-            item["usage"] == other["usage"]
-            and item["accept_declared_usage"] == other["accept_declared_usage"]
-            and item["place"] == other["place"]
+        first_item, first_facts = first_by_key_id.setdefault(facts.key_id, (item, facts))
+        if first_item is item:
+            continue
+
+        is_copy = facts.container == "pkcs12" and first_facts.container == "pkcs12"
+        has_same_options = (
+            item["usage"] == first_item["usage"]
+            and item["accept_declared_usage"] == first_item["accept_declared_usage"]
+            and item["place"] == first_item["place"]
         )
-        if other is not item and not (is_copy and says_same):
+        if not (is_copy and has_same_options):
             remedy = "give both the same usage" if is_copy else "name it once"
-            raise OptionError(f"keys: {other['key']} and {item['key']} are the same key; {remedy}")
+            raise OptionError(f"keys: {first_item['key']} and {item['key']} are the same key; {remedy}")

@@ -22,14 +22,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, None]:
     """Prove possession of the items of ``keys``."""
     request = task.read_relay(protocol.PROVE)
-    files = KeyReader()
+    reader = KeyReader()
     proofs: dict[str, str] = {}
-    with open_tokens(task) as on_tokens:
+    with open_tokens(task) as token_keys:
         for item, key_id in zip(task.params["keys"], request["key_ids"]):
             if reference.is_token(item["key"]):
-                add_proof(proofs, key_id, partial(on_tokens.load_for_signing, item))
+                add_proof(proofs, key_id, partial(token_keys.load_for_signing, item))
             else:
-                add_proof(proofs, key_id, partial(_load_file, files, item["key"], item["passphrase"]))
+                add_proof(proofs, key_id, partial(_load_file, reader, item["key"], item["passphrase"]))
     return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
 
 
@@ -37,13 +37,15 @@ def add_proof(proofs: dict[str, str], key_id: str, load: Callable[[], object]) -
     """Add the proof of the key that ``load`` returns, unless it is damaged or cannot sign."""
     try:
         private_key = load()
-        proof = None if private_key is None else signing_proof.prove(private_key, key_id)
+        if private_key is None:
+            return
+        proof = signing_proof.prove(private_key, key_id)
     except (KeyUnreadable, TokenError):
         return  # the controller warns of each key without a proof
     if proof is not None:
         proofs[key_id] = canonical.encode(proof)
 
 
-def _load_file(files: KeyReader, key: str, passphrase: str | None) -> object:
-    _loaded, private_key = files.load_sound(key, passphrase)
+def _load_file(reader: KeyReader, key: str, passphrase: str | None) -> object:
+    _loaded, private_key = reader.load_sound(key, passphrase)
     return private_key

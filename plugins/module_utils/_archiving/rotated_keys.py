@@ -44,38 +44,45 @@ def make_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
 
 
 def examine_predecessors(
-    task: HostTask[Options], listed: Collection[str]
+    task: HostTask[Options], listed_key_ids: Collection[str]
 ) -> tuple[list[tuple[int, Examined]], list[str]]:
     """Return each predecessor with the index of its item in ``keys``, and warnings.
 
     Args:
         listed: the IDs of the keys that the task lists itself.
     """
-    finder = _Finder(_receipts.choose_state_dir(task.params["state_dir"]), listed)
-    found = [(index, old) for index, item in enumerate(task.params["keys"]) for old in finder.find(item)]
-    if not found:
+    finder = _Finder(_receipts.choose_state_dir(task.params["state_dir"]), listed_key_ids)
+    indexes = []
+    old_items = []
+    for index, item in enumerate(task.params["keys"]):
+        for old_item in finder.find(item):
+            indexes.append(index)
+            old_items.append(old_item)
+    if not old_items:
         return [], finder.warnings
-    items = [item for _index, item in found]
-    part = replace(task, params={**task.params, "keys": items})
-    # A predecessor on a token is known only from a note, and may be gone.
-    expected = [item["key"] for item in items]
+
+    subtask = replace(task, params={**task.params, "keys": old_items})
+    # A predecessor on a token is known only from a rotation note, and may no longer exist.
+    expected = [item["key"] for item in old_items]
     try:
-        with open_tokens(part) as on_tokens:
-            examined, _not_examined = examine(part, finder.files, on_tokens, expected=expected)
+        with open_tokens(subtask) as token_keys:
+            examined, _warnings = examine(subtask, finder.files, token_keys, expected=expected)
     except KeyopsError as error:
-        return [], [*finder.warnings, f"{len(items)} old key(s) are not archived to the current groups: {error}"]
-    existing = [(index, key) for (index, _item), key in zip(found, examined) if key.evidence]
+        warning = f"{len(old_items)} old key(s) are not archived to the current groups: {error}"
+        return [], [*finder.warnings, warning]
+
+    existing = [(index, key) for index, key in zip(indexes, examined) if key.evidence]
     return existing, finder.warnings
 
 
 class _Finder:
     """Lists the predecessors of one item after the other. Each directory is read once, and each key returned once."""
 
-    def __init__(self, state_dir: str, listed: Collection[str]) -> None:
+    def __init__(self, state_dir: str, listed_key_ids: Collection[str]) -> None:
         self.files = KeyReader()
         self.warnings: list[str] = []
         self._state_dir = state_dir
-        self._seen = set(listed)
+        self._seen = set(listed_key_ids)
         self._directories: dict[str, dict[str, list[str]]] = {}
 
     def find(self, item: KeyItem) -> Iterator[KeyItem]:
@@ -83,16 +90,19 @@ class _Finder:
         if reference.is_stored(item["key"]):
             return
         try:
-            old_keys = list(self._find_on_token(item) if reference.is_token(item["key"]) else self._find_files(item))
+            if reference.is_token(item["key"]):
+                old_keys = list(self._find_on_token(item))
+            else:
+                old_keys = list(self._find_files(item))
         except (KeyopsError, OSError) as error:
             self.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
             return
+
         for key, key_id in old_keys:
             if key_id in self._seen:
                 continue
             self._seen.add(key_id)
-            certificates = filter(os.path.lexists, rotation_files.list_old_public_files(item, key_id))
-            yield make_item(item, key, next(certificates, None))
+            yield make_item(item, key, _find_old_certificate(item, key_id))
 
     def _find_on_token(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         # Not at the top: keys in files need nothing of tokens.
@@ -103,7 +113,12 @@ class _Finder:
             yield uri.rename(item["key"], rotation_files.old_of(label, key_id)), key_id
 
     def _find_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
-        for stem in dict.fromkeys([os.path.normpath(item["key"]), rotation_files.aside(item, "key")]):
+        stems = [os.path.normpath(item["key"])]
+        rotation_stem = rotation_files.aside(item, "key")
+        if rotation_stem not in stems:
+            stems.append(rotation_stem)
+
+        for stem in stems:
             for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
                 try:
                     facts = self.files.facts(path, item["passphrase"])
@@ -115,10 +130,21 @@ class _Finder:
 
     def _list_directory(self, directory: str) -> dict[str, list[str]]:
         """Return the paths that are named like predecessors, by the path that they extend."""
-        if directory not in self._directories:
-            by_stem: dict[str, list[str]] = {}
-            for name in sorted(os.listdir(directory)) if os.path.isdir(directory) else ():
+        if directory in self._directories:
+            return self._directories[directory]
+
+        by_stem: dict[str, list[str]] = {}
+        if os.path.isdir(directory):
+            for name in sorted(os.listdir(directory)):
                 if match := _PREDECESSOR.fullmatch(name):
-                    by_stem.setdefault(os.path.join(directory, match[1]), []).append(os.path.join(directory, name))
-            self._directories[directory] = by_stem
-        return self._directories[directory]
+                    stem = os.path.join(directory, match[1])
+                    by_stem.setdefault(stem, []).append(os.path.join(directory, name))
+        self._directories[directory] = by_stem
+        return by_stem
+
+
+def _find_old_certificate(item: KeyItem, key_id: str) -> str | None:
+    for path in rotation_files.list_old_public_files(item, key_id):
+        if os.path.lexists(path):
+            return path
+    return None

@@ -69,23 +69,26 @@ def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
 def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    no_files = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
-    receipted = _receipts.read_expected(state_dir, no_files)
-    expected = [*request.get("belongs", ()), *receipted]
-    files = KeyReader()
-    with open_tokens(task) as on_tokens:
-        examined, warnings = examine(task, files, on_tokens, expected=expected)
+    without_file = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
+    expected_by_receipts = _receipts.read_expected(state_dir, without_file)
+    expected = [*request.get("belongs", ()), *expected_by_receipts]
+
+    reader = KeyReader()
+    with open_tokens(task) as token_keys:
+        examined, warnings = examine(task, reader, token_keys, expected=expected)
     if not task.check_mode:
-        own = [key for key in examined if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12"]
-        _receipts.relocate(state_dir, [(key.receipt, key.item["key"]) for key in own])
+        _relocate_receipts(state_dir, examined)
+
     predecessors: list[tuple[int, Examined]] = []
     if task.params["predecessors"]:
-        listed = {key.evidence.facts.key_id for key in examined if key.evidence}
-        predecessors, problems = rotated_keys.examine_predecessors(task, listed)
+        key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
+        predecessors, problems = rotated_keys.examine_predecessors(task, key_ids)
         warnings += problems
-    relay = describe_evidence([*examined, *(key for _index, key in predecessors)])
-    relay["opened"] = sorted(files.opened)
-    relay["receipted"] = receipted
+
+    old_keys = [key for _index, key in predecessors]
+    relay = describe_evidence(examined + old_keys)
+    relay["opened"] = sorted(reader.opened)
+    relay["receipted"] = expected_by_receipts
     relay["predecessors"] = [
         protocol.Predecessor(index=index, certificate=key.item["certificate"], row=make_row(key))
         for index, key in predecessors
@@ -93,46 +96,69 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     return FlowResult(False, [make_row(key) for key in examined], relay=relay, warnings=warnings)
 
 
+def _relocate_receipts(state_dir: str, examined: list[Examined]) -> None:
+    """Update the location in the receipts of eligible keys that have moved. A PKCS#12 file is only a copy."""
+    locations = []
+    for key in examined:
+        if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12":
+            locations.append((key.receipt, key.item["key"]))
+    _receipts.relocate(state_dir, locations)
+
+
 def describe_evidence(examined: list[Examined]) -> protocol.FactsReply:
     """The members ``certificates`` and ``heads`` of the relay."""
-    kept = {key.evidence.facts.key_id: _list_certificates(key.evidence) for key in examined if key.evidence}
-    heads = {(key.receipt.log_number, key.receipt.log_digest) for key in examined if key.receipt}
-    return {"certificates": kept, "heads": sorted(heads)}
+    certificates = {}
+    heads = set()
+    for key in examined:
+        if key.evidence:
+            certificates[key.evidence.facts.key_id] = _list_certificates(key.evidence)
+        if key.receipt:
+            heads.add((key.receipt.log_number, key.receipt.log_digest))
+    return {"certificates": certificates, "heads": sorted(heads)}
 
 
 def _list_certificates(evidence: Evidence) -> list[str]:
     """What the record keeps: no requests, since they are made after archiving and would call for another revision."""
-    own = {
-        facts.der
-        for facts in (*evidence.named, *evidence.nearby)
-        if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE
-    }
-    return [canonical.encode(der) for der in sorted(own)]
+    certificates = set()
+    for facts in (*evidence.named, *evidence.nearby):
+        if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE:
+            certificates.add(facts.der)
+    return [canonical.encode(der) for der in sorted(certificates)]
 
 
 def make_row(key: Examined) -> protocol.FactsRow:
     """What the controller decides by."""
-    facts = key.evidence.facts if key.evidence else None
-
-    return {
+    row: protocol.FactsRow = {
         "key": key.item["key"],
         "usage": key.usage or key.item["usage"],
         "refusal": describe_error(key.refusal),
-        "key_id": facts.key_id if facts else None,
-        "algorithm": facts.algorithm if facts else None,
-        "container": facts.container if facts else None,
-        "public_key": canonical.encode(facts.public_key) if facts else None,
+        "key_id": None,
+        "algorithm": None,
+        "container": None,
+        "public_key": None,
         "receipt": key.receipt.sealed_key if key.receipt else None,
         "stays_inside": str(key.stays_inside) if key.stays_inside else None,
         "lost": key.lost,
-        "signing_usage": signing_evidence.find_explicit_usage(key.evidence) if key.evidence and key.refusal else None,
-        **_describe_mark(key),
+        "signing_usage": None,
     }
+    if not key.evidence:
+        return row
+
+    facts = key.evidence.facts
+    row["key_id"] = facts.key_id
+    row["algorithm"] = facts.algorithm
+    row["container"] = facts.container
+    row["public_key"] = canonical.encode(facts.public_key)
+    if key.refusal:
+        row["signing_usage"] = signing_evidence.find_explicit_usage(key.evidence)
+    return {**row, **_describe_mark(key)}
 
 
 def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
     """Return the class and message of an error, or None if there is no error."""
-    return {"class": type(error).__name__, "message": str(error)} if error else None
+    if error is None:
+        return None
+    return {"class": type(error).__name__, "message": str(error)}
 
 
 def _describe_mark(key: Examined) -> protocol.UnmarkedRefusal:

@@ -51,109 +51,130 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
     if task.step not in (protocol.PLAN.name, protocol.FACTS.name, protocol.SEAL.name, protocol.PROVE.name):
         return key_archive.store_receipts(task)
-    archive = import_files.read_archive(task.params["path"], task.params["list"])
+
+    source = import_files.read_archive(task.params["path"], task.params["list"])
     if task.step == protocol.PLAN.name:
-        return _plan(archive)
+        return _plan(source)
+
     batch = task.read_relay(protocol.FACTS)  # the relays of SEAL and PROVE extend it
-    if archive.state != batch["state"]:
+    if source.state != batch["state"]:
         raise StateError("the list or a listed file was changed during the import: run again")
     if task.step == protocol.FACTS.name:
-        return _gather_facts(task, archive)
+        return _gather_facts(task, source)
     if task.step == protocol.PROVE.name:
-        return _prove(task, archive)
-    return _seal(task, archive)
+        return _prove(task, source)
+    return _seal(task, source)
 
 
-def _plan(archive: Archive) -> FlowResult[protocol.PlanReply, None]:
-    groups, warnings = import_plan.make_groups(archive)
-    relay = protocol.PlanReply(state=archive.state, groups=groups, unlisted=list(map(reading.show, archive.unlisted)))
-    return FlowResult(False, [], relay=relay, warnings=[*archive.warnings, *warnings])
+def _plan(source: Archive) -> FlowResult[protocol.PlanReply, None]:
+    groups, warnings = import_plan.make_groups(source)
+    unlisted = [reading.show(name) for name in source.unlisted]
+    relay = protocol.PlanReply(state=source.state, groups=groups, unlisted=unlisted)
+    return FlowResult(False, [], relay=relay, warnings=[*source.warnings, *warnings])
 
 
-def _gather_facts(task: HostTask[protocol.Options], archive: Archive) -> FlowResult[FactsReply, protocol.FactsRow]:
+def _gather_facts(task: HostTask[protocol.Options], source: Archive) -> FlowResult[FactsReply, protocol.FactsRow]:
     """A row for each key in each file, and for each file without a key."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-
-    def examine(groups: list[protocol.FileGroup]) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
-        keys, without_keys, warnings = imported_keys.examine(archive, groups, state_dir)
-        rows: list[protocol.FactsRow] = [
-            *(_make_key_row(archive, imported_keys.prove(key)) for key in keys),
-            *(_make_row(archive, file.line, file.problem) for file in without_keys),
-        ]
-        return rows, key_archive.describe_evidence([key.examined for key in keys]), warnings
-
     request = task.read_relay(protocol.FACTS)
-    parts = list(_work(examine, request["groups"]))
-    rows = sorted((row for part in parts for row in part[0]), key=lambda row: row["line"])
-    relay: FactsReply = {
-        "certificates": {key_id: texts for part in parts for key_id, texts in part[1]["certificates"].items()},
-        "heads": sorted({head for part in parts for head in part[1]["heads"]}),
-    }
-    return FlowResult(False, rows, relay=relay, warnings=sorted({text for part in parts for text in part[2]}))
+
+    rows: list[protocol.FactsRow] = []
+    certificates: dict[str, list[str]] = {}
+    heads: set[tuple[int, str]] = set()
+    warnings: set[str] = set()
+    examine_chunk = partial(_examine_groups, source, state_dir)
+    for chunk_rows, evidence, chunk_warnings in _work(examine_chunk, request["groups"]):
+        rows.extend(chunk_rows)
+        certificates.update(evidence["certificates"])
+        heads.update(evidence["heads"])
+        warnings.update(chunk_warnings)
+
+    rows.sort(key=lambda row: row["line"])
+    relay: FactsReply = {"certificates": certificates, "heads": sorted(heads)}
+    return FlowResult(False, rows, relay=relay, warnings=sorted(warnings))
 
 
-def _seal(task: HostTask[protocol.Options], archive: Archive) -> FlowResult[SealReply, None]:
+def _examine_groups(
+    source: Archive, state_dir: str, groups: list[protocol.FileGroup]
+) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
+    """Evaluate the keys in these file groups, and return their rows, their certificates and log heads, and warnings."""
+    keys, files_without_keys, warnings = imported_keys.examine(source, groups, state_dir)
+    rows: list[protocol.FactsRow] = []
+    for key in keys:
+        rows.append(_make_key_row(source, imported_keys.prove(key)))
+    for file in files_without_keys:
+        rows.append(_make_row(source, file.line, file.problem))
+
+    evidence = key_archive.describe_evidence([key.examined for key in keys])
+    return rows, evidence, warnings
+
+
+def _seal(task: HostTask[protocol.Options], source: Archive) -> FlowResult[SealReply, None]:
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
 
-    def seal(groups: list[protocol.FileGroup]) -> dict[str, RelayedKey]:
-        keys = imported_keys.examine(archive, groups, state_dir)[0]
+    def seal_chunk(groups: list[protocol.FileGroup]) -> dict[str, RelayedKey]:
+        keys, _files_without_keys, _warnings = imported_keys.examine(source, groups, state_dir)
         sealed = {}
         for key in keys:
             key_id = key.key.facts.key_id
             if key_id not in challenges or key_id in sealed or key.line not in request["lines"]:
                 continue
-            if error := key.examined.refusal or key.problem:  # the evidence may have changed since the first step
+            error = key.examined.refusal or key.problem
+            if error:  # the evidence may have changed since the first step
                 raise error
-            loaded = key_file.check_fully(key.key)
-            owned = (key.owner, recovery_groups)
+
+            private_key = key_file.check_fully(key.key)
             sealed[key_id] = key_sealing.seal_loaded(
-                key.key, loaded, str(key.examined.usage), owned, challenges[key_id]
+                key.key, private_key, str(key.examined.usage), key.owner, recovery_groups, challenges[key_id]
             )
         return sealed
 
-    parts = _work(seal, request["groups"])
-    sealed = {key_id: item for part in parts for key_id, item in part.items()}
-    return FlowResult(False, [], relay=SealReply(sealed=sealed))
+    sealed_keys = {}
+    for chunk_keys in _work(seal_chunk, request["groups"]):
+        sealed_keys.update(chunk_keys)
+    return FlowResult(False, [], relay=SealReply(sealed=sealed_keys))
 
 
-def _prove(task: HostTask[protocol.Options], archive: Archive) -> FlowResult[ProveReply, None]:
+def _prove(task: HostTask[protocol.Options], source: Archive) -> FlowResult[ProveReply, None]:
     request = task.read_relay(protocol.PROVE)
     key_ids = frozenset(request["key_ids"])
     lines = frozenset(request["lines"])
 
-    def prove(groups: list[protocol.FileGroup]) -> dict[str, str]:
+    def prove_chunk(groups: list[protocol.FileGroup]) -> dict[str, str]:
         proofs: dict[str, str] = {}
         for group in groups:
             for line in lines.intersection(group["lines"]):
-                for key in import_files.read_file(archive, line).keys:
+                for key in import_files.read_file(source, line).keys:
                     if key.facts.key_id in key_ids:
                         refused_signing_keys.add_proof(proofs, key.facts.key_id, partial(key_file.check_fully, key))
         return proofs
 
     proofs = {}
-    for part in _work(prove, request["groups"]):
-        proofs.update(part)
+    for chunk_proofs in _work(prove_chunk, request["groups"]):
+        proofs.update(chunk_proofs)
     return FlowResult(False, [], relay=ProveReply(proofs=proofs))
 
 
-def _work(work: Callable[[list[protocol.FileGroup]], _ResultT], groups: list[protocol.FileGroup]) -> Iterator[_ResultT]:
+def _work(
+    process_chunk: Callable[[list[protocol.FileGroup]], _ResultT], groups: list[protocol.FileGroup]
+) -> Iterator[_ResultT]:
+
+    def process_chunk_at(start: int) -> _ResultT:
+        return process_chunk(groups[start : start + _AT_ONCE])
+
     starts = range(0, len(groups), _AT_ONCE)
-    return process_pool.work_in_order(
-        lambda start: work(groups[start : start + _AT_ONCE]), starts, process_pool.count_processes()
-    )
+    return process_pool.work_in_order(process_chunk_at, starts, process_pool.count_processes())
 
 
-def _make_row(archive: Archive, line: int, problem: KeyopsError | None) -> protocol.FileRow:
-    return {"line": line, "file": archive.show(line), "error": key_archive.describe_error(problem)}
+def _make_row(source: Archive, line: int, problem: KeyopsError | None) -> protocol.FileRow:
+    return {"line": line, "file": source.show(line), "error": key_archive.describe_error(problem)}
 
 
-def _make_key_row(archive: Archive, key: imported_keys.ImportedKey) -> protocol.KeyRow:
-    return {
-        **key_archive.make_row(key.examined),
-        **_make_row(archive, key.line, key.problem),
-        **imported_keys.describe_key(key),
-        "owner": key.owner,
-    }
+def _make_key_row(source: Archive, key: imported_keys.ImportedKey) -> protocol.KeyRow:
+    key_facts = key_archive.make_row(key.examined)
+    file_facts = _make_row(source, key.line, key.problem)
+    certificate_facts = imported_keys.describe_key(key)
+    return {**key_facts, **file_facts, **certificate_facts, "owner": key.owner}

@@ -27,14 +27,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypedDict, cast
+from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, Refusal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
@@ -126,8 +130,8 @@ class Decision:
 def decide(
     rows: Sequence[FactsRow],
     certificates: Mapping[str, tuple[bytes, ...]],
-    known: KeysInVault,
-    terms: Terms,
+    vault_facts: KeysInVault,
+    spec: Terms,
     owners: Mapping[str, str] | None = None,
 ) -> list[Decision]:
     """What happens to each key, in the order of ``rows``.
@@ -139,103 +143,138 @@ def decide(
     """
     decisions = []
     for index, row in enumerate(rows):
-        key_terms = replace(terms, key_owner=owners[str(row["key_id"])]) if owners else terms
-        decisions.append(_decide(index, row, certificates, known, key_terms))
+        key_spec = spec
+        if owners:
+            key_spec = replace(spec, key_owner=owners[str(row["key_id"])])
+        decisions.append(_decide(index, row, certificates, vault_facts, key_spec))
     return decisions
 
 
 def _decide(
-    index: int, row: FactsRow, certificates: Mapping[str, tuple[bytes, ...]], known: KeysInVault, terms: Terms
+    index: int, row: FactsRow, certificates: Mapping[str, tuple[bytes, ...]], vault_facts: KeysInVault, spec: Terms
 ) -> Decision:
     key_id = row["key_id"]
-    if row["lost"]:
+    if row["lost"]:  # 1
         return Decision(index, row, "lost")
-    refusal = row["refusal"] or (_find_vault_refusal(key_id, known) if key_id else None)
+
+    refusal = row["refusal"]  # 2
+    if not refusal and key_id:
+        refusal = _find_vault_refusal(key_id, vault_facts)
     if refusal:
-        return _refuse(Decision(index, row, "refused", refusal), known)
-    if terms.forbidden and (refusal := terms.forbidden(row["usage"])):
-        return Decision(index, row, "refused", refusal)
-    if not key_id:
+        return _refuse(Decision(index, row, "refused", refusal), vault_facts)
+    if spec.forbidden:
+        policy_refusal = spec.forbidden(row["usage"])
+        if policy_refusal:
+            return Decision(index, row, "refused", policy_refusal)
+
+    if not key_id:  # in check mode, the key may not exist yet
         return Decision(index, row, "seal")
-    wanted = Decision(index, row, "seal", certificates=certificates[key_id], key_owner=terms.key_owner)
-    archives = known.archives(key_id)
-    own = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
-    differences = [_list_differences(archive, wanted, terms) for archive in own]
-    declined = [terms.declined[each] for each in find_new_agents(key_id, known, terms.declined)]
-    if declined:
-        differences = [tuple(name for name in names if name != "recovery_groups") for names in differences]
-    if () in differences:
-        return replace(wanted, state="archived", revision=own[differences.index(())])
-    for archive, outdated in zip(own, differences):
-        if outdated == ("certificates",) and archive.host == terms.host:
-            return replace(wanted, revision=archive, outdated=outdated)
-    if declined:
-        message = f"it is not archived again, because {declined[0]}"
-        return Decision(index, row, "refused", {"class": _errors.HandoverDeclinedRefused.__name__, "message": message})
-    if row["stays_inside"]:
-        return Decision(index, row, "refused", _refuse_kept_inside(row["stays_inside"], bool(archives)))
-    return replace(wanted, outdated=differences[0]) if own else wanted
+    desired = Decision(index, row, "seal", certificates=certificates[key_id], key_owner=spec.key_owner)
+    return _compare_with_archives(desired, vault_facts, spec)
 
 
-def find_new_agents(key_id: str, known: KeysInVault, agent_ids: Collection[str]) -> list[str]:
+def _compare_with_archives(desired: Decision, vault_facts: KeysInVault, spec: Terms) -> Decision:
+    """Decide whether an eligible key is already archived, needs a new revision, or must be sealed (rules 3 to 6)."""
+    row = desired.row
+    archives = vault_facts.archives(desired.key_id)
+    own_archives = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
+    declined_agent_ids = find_new_agents(desired.key_id, vault_facts, spec.declined)
+
+    differences = []
+    for archive in own_archives:
+        outdated = _list_differences(archive, desired, spec)
+        if declined_agent_ids:
+            outdated = tuple(name for name in outdated if name != "recovery_groups")
+        differences.append(outdated)
+
+    for archive, outdated in zip(own_archives, differences):  # 3
+        if not outdated:
+            return replace(desired, state="archived", revision=archive)
+    for archive, outdated in zip(own_archives, differences):  # 4
+        if outdated == ("certificates",) and archive.host == spec.host:
+            return replace(desired, revision=archive, outdated=outdated)
+
+    if declined_agent_ids:
+        message = f"it is not archived again, because {spec.declined[declined_agent_ids[0]]}"
+        refusal: Refusal = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
+        return Decision(desired.index, row, "refused", refusal)
+    if row["stays_inside"]:  # 5
+        return Decision(desired.index, row, "refused", _refuse_kept_inside(row["stays_inside"], bool(archives)))
+    if own_archives:  # 6
+        return replace(desired, outdated=differences[0])
+    return desired
+
+
+def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection[str]) -> list[str]:
     """Return those of the agents whom no revision of an archived key names; none for a new key."""
-    revisions = known.records(key_id) if agent_ids else ()
-    recorded = {agent.agent_id for agent in records.list_agents(revisions)}
-    return [agent_id for agent_id in agent_ids if agent_id not in recorded] if revisions else []
+    if not agent_ids:
+        return []
+    revisions = vault_facts.records(key_id)
+    if not revisions:
+        return []
+    recorded_ids = {agent.agent_id for agent in records.list_agents(revisions)}
+    return [agent_id for agent_id in agent_ids if agent_id not in recorded_ids]
 
 
 def to_seal(decisions: Iterable[Decision]) -> list[Decision]:
     """The keys to seal, each once: a key may be in several PKCS#12 files, which were judged alike."""
-    first: dict[str, Decision] = {}
+    first_by_key_id: dict[str, Decision] = {}
     for decision in decisions:
         if decision.state == "seal" and decision.row["key_id"]:
-            first.setdefault(decision.key_id, decision)
-    return list(first.values())
+            first_by_key_id.setdefault(decision.key_id, decision)
+    return list(first_by_key_id.values())
 
 
-def list_to_register(decisions: Iterable[Decision], known: KeysInVault) -> list[Decision]:
+def list_to_register(decisions: Iterable[Decision], vault_facts: KeysInVault) -> list[Decision]:
     """Return the refused keys that the signing register must remember, each once.
 
     An archived key is left out: it raises an alarm, and forged evidence must not freeze it. A key type that can only
     sign is refused everywhere without the register.
     """
-    first: dict[str, Decision] = {}
+    first_by_key_id: dict[str, Decision] = {}
     for decision in decisions:
         if decision.state != "refused" or not decision.row["signing_usage"]:
             continue
         if can_only_sign(decision.facts["algorithm"]):
             continue
-        if decision.key_id not in known.registered and not known.records(decision.key_id):
-            first.setdefault(decision.key_id, decision)
-    return list(first.values())
+        if decision.key_id not in vault_facts.registered and not vault_facts.records(decision.key_id):
+            first_by_key_id.setdefault(decision.key_id, decision)
+    return list(first_by_key_id.values())
 
 
-def list_unsound(decisions: Iterable[Decision], known: KeysInVault) -> list[RecordProblem]:
+def list_unsound(decisions: Iterable[Decision], vault_facts: KeysInVault) -> list[RecordProblem]:
     """The objects among the records of these keys that are none; those of refused keys are in nobody's way."""
-    key_ids = dict.fromkeys(
-        decision.key_id for decision in decisions if decision.state != "refused" and decision.row["key_id"]
-    )
-    return [
-        revision for key_id in key_ids for revision in known.revisions[key_id] if isinstance(revision, RecordProblem)
-    ]
+    problems = []
+    visited_key_ids = set()
+    for decision in decisions:
+        if decision.state == "refused" or not decision.row["key_id"] or decision.key_id in visited_key_ids:
+            continue
+        visited_key_ids.add(decision.key_id)
+        for revision in vault_facts.revisions[decision.key_id]:
+            if isinstance(revision, RecordProblem):
+                problems.append(revision)
+    return problems
 
 
-def _find_vault_refusal(key_id: str, known: KeysInVault) -> Refusal | None:
-    if key_id in known.destroyed:
+def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None:
+    if key_id in vault_facts.destroyed:
         return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
     try:
-        judge_against_vault(key_id, key_id in known.registered, known.frozen.get(key_id))
+        judge_against_vault(key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id))
     except ArchiveRefusal as error:
         return {"class": type(error).__name__, "message": str(error)}
     return None
 
 
-def _refuse(decision: Decision, known: KeysInVault) -> Decision:
+def _refuse(decision: Decision, vault_facts: KeysInVault) -> Decision:
     """The refusal of a key, with what follows if the vault has an archive of it."""
     refusal = decision.refusal
-    if refusal is None or not decision.row["key_id"] or not known.records(decision.key_id):
+    if refusal is None or not decision.row["key_id"] or not vault_facts.records(decision.key_id):
         return decision
-    if decision.row.get("without_mark", refusal["class"]) in SIGNS:
+
+    # A token that permits every operation is no evidence of signing; only the remaining refusal counts.
+    refusal_class = decision.row.get("without_mark", refusal["class"])
+    if refusal_class in SIGNS:
         # Evidence may be forged, so it alarms and freezes nothing.
         advice = (
             " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it "
@@ -243,10 +282,11 @@ def _refuse(decision: Decision, known: KeysInVault) -> Decision:
             "trusted."
         )
         return replace(decision, refusal={**refusal, "message": refusal["message"] + advice}, is_alarm=True)
-    if refusal["class"] != _errors.NotWrappable.__name__:
-        return decision
-    advice = ". The vault already holds an archive of this key, and this host has no receipt for it"
-    return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
+
+    if refusal["class"] == _errors.NotWrappable.__name__:
+        advice = ". The vault already holds an archive of this key, and this host has no receipt for it"
+        return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
+    return decision
 
 
 def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
@@ -267,15 +307,18 @@ def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
     return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
 
 
-def _list_differences(archive: Record, wanted: Decision, terms: Terms) -> tuple[str, ...]:
+def _list_differences(archive: Record, desired: Decision, spec: Terms) -> tuple[str, ...]:
     """What an archive has otherwise than it is wanted now, by the names of options and results."""
-    fits = {
-        "key_owner": archive.key_owner == terms.key_owner,
-        "usage": archive.usage == wanted.row["usage"],
-        "certificates": set(archive.certificates) >= set(wanted.certificates),
-        "recovery_groups": _compare_by(archive.groups, archive.wrapping) == _compare_by(terms.groups, archive.wrapping),
-    }
-    return tuple(name for name, fitting in fits.items() if not fitting)
+    differences = []
+    if archive.key_owner != spec.key_owner:
+        differences.append("key_owner")
+    if archive.usage != desired.row["usage"]:
+        differences.append("usage")
+    if not set(archive.certificates).issuperset(desired.certificates):
+        differences.append("certificates")
+    if _compare_by(archive.groups, archive.wrapping) != _compare_by(spec.groups, archive.wrapping):
+        differences.append("recovery_groups")
+    return tuple(differences)
 
 
 def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
@@ -283,11 +326,15 @@ def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) 
 
     Only for a key from a token (``wrapping``) do the wrapping certificates matter.
     """
-    return sorted(
-        (group.name, group.threshold, sorted(_identify(agent, wrapping) for agent in group.agents)) for group in groups
-    )
+    normalized: list[tuple[object, ...]] = []
+    for group in groups:
+        agents = sorted(_identify(agent, wrapping) for agent in group.agents)
+        normalized.append((group.name, group.threshold, agents))
+    return sorted(normalized)
 
 
-def _identify(agent: Any, wrapping: str) -> tuple[str | bytes, ...]:
-    more = (agent.wrapping_certificate,) if wrapping else ()
-    return (agent.name, agent.encryption_certificate, agent.signing_certificate, *more)
+def _identify(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
+    identity = (agent.name, agent.encryption_certificate, agent.signing_certificate)
+    if wrapping:
+        return (*identity, agent.wrapping_certificate)
+    return identity

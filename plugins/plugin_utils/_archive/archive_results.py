@@ -18,8 +18,9 @@ _NAMED = 5
 def describe_skipped(refused: list[Decision]) -> str:
     """The warning about refused keys in a task that goes on without them."""
     named = ", ".join(f"{decision.row['key']} ({name_class(decision)})" for decision in refused[:_NAMED])
-    more = f" and {len(refused) - _NAMED} more" if refused[_NAMED:] else ""
-    return f"{len(refused)} key(s) were refused and are not archived: {named}{more}; see results for the reasons"
+    if len(refused) > _NAMED:
+        named += f" and {len(refused) - _NAMED} more"
+    return f"{len(refused)} key(s) were refused and are not archived: {named}; see results for the reasons"
 
 
 def describe_refused_predecessor(decision: Decision) -> str:
@@ -40,29 +41,33 @@ def _get_reason(decision: Decision) -> str:
 def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> TaskResult:
     """The failed result when a refusal is to fail the task: nothing was archived, and every refusal is named."""
     classes = sorted({name_class(decision) for decision in refused})
+    error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_reason(decision)}" for decision in refused)
+
+    rows = []
+    for decision in decisions:
+        state = "refused" if decision.refusal else "not archived"
+        rows.append(_make_item(decision, state))
     return {
         "failed": True,
         "changed": False,
-        "error_class": classes[0] if len(classes) == 1 else "ArchiveRefusal",
+        "error_class": error_class,
         "msg": f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}",
-        "results": [_make_item(decision, "refused" if decision.refusal else "not archived") for decision in decisions],
+        "results": rows,
     }
 
 
 def make_result(decisions: list[Decision], written: dict[str, Record]) -> TaskResult:
     """A row for each key, and a diff for those that changed."""
-    results = [
-        _make_item(
-            decision,
-            _name_state(decision),
-            written.get(decision.key_id, decision.revision),
-            changed=decision.state == "seal",
-        )
-        for decision in decisions
-    ]
-    diff = [_diff(row, decision.outdated) for row, decision in zip(results, decisions) if row["changed"]]
-    return {"changed": bool(diff), "results": results, "diff": diff}
+    rows = []
+    diffs = []
+    for decision in decisions:
+        revision = written.get(decision.key_id, decision.revision)
+        row = _make_item(decision, _name_state(decision), revision, changed=decision.state == "seal")
+        rows.append(row)
+        if row["changed"]:
+            diffs.append(_diff(row, decision.outdated))
+    return {"changed": bool(diffs), "results": rows, "diff": diffs}
 
 
 def _name_state(decision: Decision) -> str:
@@ -91,7 +96,10 @@ def _make_item(decision: Decision, state: str, revision: Record | None = None, c
 def _diff(row: Row, outdated: tuple[str, ...]) -> Diff:
     """A key's archive before and after; where there was one, with what it has otherwise than it is wanted."""
     title = f"{row['key']} (archive)"
+    before: dict[str, object] = {"archived": False}
+    if outdated:
+        before = {"archived": True, "outdated": list(outdated)}
+
     archived = True if row["state"] == "archived" else row["state"]
-    before = {"archived": True, "outdated": list(outdated)} if outdated else {"archived": False}
     after = {"archived": archived, "key_id": row["key_id"], "usage": row["usage"]}
     return {"before_header": title, "after_header": title, "before": before, "after": after}

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -41,7 +42,9 @@ class ConfirmedArchives:
 
 
 def read(
-    vault: Vault, key_ids: Iterable[str], series: Mapping[str, Iterable[records.RevisionOrProblem]] | None = None
+    vault: Vault,
+    key_ids: Iterable[str],
+    revisions_by_key: Mapping[str, Iterable[records.RevisionOrProblem]] | None = None,
 ) -> ConfirmedArchives:
     """The confirmed archives of these keys.
 
@@ -49,9 +52,14 @@ def read(
         series: the revisions of the keys, from ``records.walk``, where they were read already.
     """
     key_ids = list(key_ids)
-    series = records.walk(vault, key_ids) if series is None else series
-    frozen = freezes.find_frozen(vault, key_ids, series)
-    usable = [revision for key_id in key_ids for revision in freezes.list_usable(series[key_id], frozen.get(key_id))]
+    if revisions_by_key is None:
+        revisions_by_key = records.walk(vault, key_ids)
+    frozen = freezes.find_frozen(vault, key_ids, revisions_by_key)
+
+    usable = []
+    for key_id in key_ids:
+        usable.extend(freezes.list_usable(revisions_by_key[key_id], frozen.get(key_id)))
+
     confirmed: dict[tuple[str, str | None], list[Record]] = {}
     for revision in _list_confirmed(vault, usable):
         confirmed.setdefault((revision.key_id, revision.sealed_key), []).append(revision)
@@ -64,21 +72,33 @@ def confirm(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tu
 
 
 def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> list[Record]:
-    able = [revision for revision in usable if isinstance(revision, Record) and revisions.has_quorum(revision)]
+    candidates = [revision for revision in records.list_valid(usable) if revisions.has_quorum(revision)]
+    object_paths: list[str] = []
+    for revision in candidates:
+        object_paths.extend(records.parts_of(revision))
+
     try:
-        objects = stored_shares.read(vault, [path for revision in able for path in records.parts_of(revision)])
-        return [revision for revision in able if _is_whole(revision, objects) and _fits_its_agents(revision, objects)]
+        objects = stored_shares.read(vault, object_paths)
     except VaultForbidden:
-        # Where the vault's policy keeps archivers from reading these objects, it keeps everybody from changing them.
-        return list(records.list_intact(vault, able))
+        # A vault policy that keeps archivers from reading these objects also keeps everyone from changing them.
+        return list(records.list_intact(vault, candidates))
+
+    confirmed = []
+    for revision in candidates:
+        if _is_whole(revision, objects) and _fits_its_agents(revision, objects):
+            confirmed.append(revision)
+    return confirmed
 
 
 def _is_whole(revision: Record, objects: Mapping[str, bytes]) -> bool:
     """Whether the sealed key and all shares exist, each with the digest that is its name."""
-    return all(
-        path in objects and (path.endswith(f"/{canonical.hash_bytes(objects[path])}") or _has_layer(objects[path]))
-        for path in records.parts_of(revision)
-    )
+    for path in records.parts_of(revision):
+        if path not in objects:
+            return False
+        digest = canonical.hash_bytes(objects[path])
+        if not path.endswith(f"/{digest}") and not _has_layer(objects[path]):
+            return False
+    return True
 
 
 def _has_layer(content: bytes) -> bool:
@@ -91,21 +111,19 @@ def _has_layer(content: bytes) -> bool:
 
 def _fits_its_agents(revision: Record, objects: Mapping[str, bytes]) -> bool:
     """Whether the recipients that these messages name in clear are those of the record."""
-    sealed = objects[paths.sealed_key(revision.sealed_key)]
-    shares = (
-        (agent, objects[paths.share(agent.agent_id, agent.share)])
-        for group in revision.groups
-        for agent in group.agents
-    )
-    return all(bytes.fromhex(group.kek_id) in sealed for group in revision.groups) and all(
-        _read_recipient(agent.encryption_certificate) in share or _has_layer(share) for agent, share in shares
-    )
+    sealed_key = objects[paths.sealed_key(revision.sealed_key)]
+    for group in revision.groups:
+        if bytes.fromhex(group.kek_id) not in sealed_key:
+            return False
+
+    for agent in records.list_agents([revision]):
+        share = objects[paths.share(agent.agent_id, agent.share)]
+        if _read_recipient(agent.encryption_certificate) not in share and not _has_layer(share):
+            return False
+    return True
 
 
 def _read_recipient(certificate: bytes) -> bytes:
     """The issuerAndSerialNumber (RFC 5652 section 10.2.4) that a message to this certificate names."""
-    # Not at the top: only a run that certifies, removes or replaces an archived key gets here.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
-
     issuer, serial, _public_key = cms_parts.read_certificate_parts(certificate)
     return der.write(der.SEQUENCE, issuer, serial)

@@ -28,17 +28,15 @@ _KEYS = 256
 
 def read_present(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]]:
     """The sound revisions of these keys that no succession has superseded."""
-    return read_revisions(vault, key_ids)[1]
+    _valid, current = read_revisions(vault, key_ids)
+    return current
 
 
 def read_revisions(vault: Vault, key_ids: Iterable[str]) -> tuple[Sound, Sound]:
     """All sound revisions of these keys; and those of them that no succession has superseded."""
-    sound = records.read_valid(vault, key_ids)
-    superseded = find_superseded(vault, sound)
-    present = {
-        key_id: [item for item in items if item.number not in superseded[key_id]] for key_id, items in sound.items()
-    }
-    return sound, present
+    valid = records.read_valid(vault, key_ids)
+    superseded = find_superseded(vault, valid)
+    return valid, _exclude_superseded(valid, superseded)
 
 
 def walk_present(vault: Vault) -> Iterator[tuple[Sound, Sound]]:
@@ -46,25 +44,27 @@ def walk_present(vault: Vault) -> Iterator[tuple[Sound, Sound]]:
 
     Not in use is what a succession has superseded, and every revision of a destroyed archive.
     """
-    listed = records.list_objects(vault)
+    listing = records.list_objects(vault)
     statements: dict[successions.Pair, list[bytes]] = {}
-    while chunk := [key_id for key_id, dummy in islice(listed, _KEYS)]:
-        sound = records.read_valid(vault, chunk)
-        superseded = find_superseded(vault, sound, statements)
-        gone = destroyed_archives.find(vault, sound)
-        yield (
-            sound,
-            {
-                key_id: [revision for revision in revisions if revision.number not in superseded[key_id]]
-                for key_id, revisions in sound.items()
-                if key_id not in gone
-            },
-        )
+    while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS)]:
+        valid = records.read_valid(vault, key_ids)
+        superseded = find_superseded(vault, valid, statements)
+        destroyed = destroyed_archives.find(vault, valid)
+        remaining = {key_id: revisions for key_id, revisions in valid.items() if key_id not in destroyed}
+        yield valid, _exclude_superseded(remaining, superseded)
+
+
+def _exclude_superseded(valid: Sound, superseded: Mapping[str, frozenset[int]]) -> Sound:
+    """Return each key's revisions, except those whose numbers are listed in ``superseded``."""
+    current = {}
+    for key_id, revisions in valid.items():
+        current[key_id] = [revision for revision in revisions if revision.number not in superseded[key_id]]
+    return current
 
 
 def find_superseded(
     vault: Vault,
-    sound: Mapping[str, Sequence[Record]],
+    valid: Mapping[str, Sequence[Record]],
     statements: dict[successions.Pair, list[bytes]] | None = None,
 ) -> dict[str, frozenset[int]]:
     """By key ID, the numbers of the revisions that a succession has superseded, or that were retired.
@@ -72,25 +72,33 @@ def find_superseded(
     Args:
         statements: those that are known; what is read is added.
     """
-    statements = {} if statements is None else statements
-    pairs = {pair for revisions in sound.values() for pair in successions.list_pairs(revisions)}
-    if unknown := pairs - statements.keys():
-        statements.update(read_statements(vault, unknown))
-    retired = retired_revisions.find(vault, sound)
-    return {
-        key_id: successions.find_superseded(revisions, statements) | retired.get(key_id, frozenset())
-        for key_id, revisions in sound.items()
-    }
+    if statements is None:
+        statements = {}
+    pairs: set[successions.Pair] = set()
+    for revisions in valid.values():
+        pairs.update(successions.list_pairs(revisions))
+    unread_pairs = pairs - statements.keys()
+    if unread_pairs:
+        statements.update(read_statements(vault, unread_pairs))
+
+    retired = retired_revisions.find(vault, valid)
+    superseded = {}
+    for key_id, revisions in valid.items():
+        handed_over = successions.find_superseded(revisions, statements)
+        superseded[key_id] = handed_over | retired.get(key_id, frozenset())
+    return superseded
 
 
 def read_statements(vault: Vault, pairs: Iterable[successions.Pair]) -> dict[successions.Pair, list[bytes]]:
     """What agents have said about who follows whom."""
-    names = {f"{successor_id}/{agent_id}": (successor_id, agent_id) for successor_id, agent_id in pairs}
+    pairs_by_name = {f"{successor_id}/{agent_id}": (successor_id, agent_id) for successor_id, agent_id in pairs}
 
-    def path_of(name: str, number: int) -> str:
-        return paths.succession(*names[name], number)
+    def build_path(name: str, number: int) -> str:
+        successor_id, agent_id = pairs_by_name[name]
+        return paths.succession(successor_id, agent_id, number)
 
     try:
-        return {names[name]: series for name, series in numbered.read(vault, path_of, names).items()}
+        statements_by_name = numbered.read(vault, build_path, pairs_by_name)
     except VaultForbidden:
-        return {}  # whoever may not see them counts every revision
+        return {}  # a credential that may not read the statements treats no revision as superseded
+    return {pairs_by_name[name]: statements for name, statements in statements_by_name.items()}

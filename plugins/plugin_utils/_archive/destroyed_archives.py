@@ -19,11 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _DESTROYED = "keyops-destroyed/1"
+_MARKER_FIELDS = {"key_id": str, "decision_id": str, "created": str}
 #: Why such a key is refused.
 EXPLANATION = (
     "its agents have decided to destroy its archive, so it cannot be recovered or archived again. Generate a new key"
@@ -33,16 +33,22 @@ EXPLANATION = (
 def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
     """Mark keys whose archive is about to be destroyed."""
     common = {"format": _DESTROYED, "decision_id": decision_id, "created": times.write_time(times.now())}
-    vault.create({paths.destroyed(key_id): canonical.dumps({**common, "key_id": key_id}) for key_id in key_ids})
+    markers = {}
+    for key_id in key_ids:
+        markers[paths.destroyed(key_id)] = canonical.dumps({**common, "key_id": key_id})
+    vault.create(markers)
 
 
 def find_marked(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     """Those of the keys that somebody has begun to destroy."""
-    wanted = {paths.destroyed(key_id): key_id for key_id in key_ids}
+    key_ids_by_path = {paths.destroyed(key_id): key_id for key_id in key_ids}
+    if not key_ids_by_path:
+        return frozenset()
     try:
-        return frozenset(wanted[path] for path in vault.exists(wanted)) if wanted else frozenset()
+        existing = vault.exists(key_ids_by_path)
     except VaultForbidden:
-        return frozenset()  # a server whose policies are of an earlier release has no destroyed keys
+        return frozenset()  # a server with the policies of an earlier release has no destroyed keys
+    return frozenset(key_ids_by_path[path] for path in existing)
 
 
 def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
@@ -50,26 +56,29 @@ def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     marked = find_marked(vault, key_ids)
     if not marked:
         return marked
-    sealed = {
-        paths.sealed_key(item.sealed_key): key_id
-        for key_id, series in records.walk(vault, marked).items()
-        for item in series
-        if isinstance(item, Record)
-    }
-    return marked - {sealed[path] for path in vault.exists(sealed)}
+
+    key_ids_by_path = {}
+    for key_id, revisions in records.read_valid(vault, marked).items():
+        for revision in revisions:
+            key_ids_by_path[paths.sealed_key(revision.sealed_key)] = key_id
+    still_archived = {key_ids_by_path[path] for path in vault.exists(key_ids_by_path)}
+    return marked - still_archived
 
 
 def read_marks(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """By key ID, the decision that its mark names."""
-    marks = {}
-    for path, content in vault.read(map(paths.destroyed, find_marked(vault, key_ids))).items():
-        with contextlib.suppress(FormatError):  # it names no decision
-            fields = {"key_id": str, "decision_id": str, "created": str}
-            marks[path.split("/")[1]] = canonical.load_object(content, _DESTROYED, fields)["decision_id"]
-    return marks
+    marker_paths = [paths.destroyed(key_id) for key_id in find_marked(vault, key_ids)]
+    decision_ids = {}
+    for path, content in vault.read(marker_paths).items():
+        key_id = path.split("/")[1]
+        with contextlib.suppress(FormatError):  # a malformed marker names no decision
+            marker = canonical.load_object(content, _DESTROYED, _MARKER_FIELDS)
+            decision_ids[key_id] = marker["decision_id"]
+    return decision_ids
 
 
 def refuse(destroyed: Iterable[str]) -> None:
     """Raise DestroyedRefused unless there is no such key."""
-    if gone := sorted(destroyed):
-        raise DestroyedRefused(f"key {gone[0]}: {EXPLANATION} ({len(gone)} such keys)")
+    key_ids = sorted(destroyed)
+    if key_ids:
+        raise DestroyedRefused(f"key {key_ids[0]}: {EXPLANATION} ({len(key_ids)} such keys)")

@@ -22,8 +22,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import has_quorum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
+    records,
+    signing_register,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
@@ -57,28 +62,28 @@ class Frozen:
 
 def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ()) -> Freeze:
     """Freeze a key; the same reason and evidence are not stored twice, so what was lifted stays lifted."""
-    new = Freeze(check_digest(key_id), 1, reason, tuple(evidence), times.write_time(times.now()))
-    for number, content in enumerate(read_contents(vault, [key_id])[key_id], start=1):
-        old = freeze_format.parse(key_id, number, content)
-        if (old.reason, old.evidence) == (new.reason, new.evidence):
-            return old
+    new_freeze = Freeze(check_digest(key_id), 1, reason, tuple(evidence), times.write_time(times.now()))
+    contents = read_contents(vault, [key_id])[key_id]
+    for number, content in enumerate(contents, start=1):
+        existing = freeze_format.parse(key_id, number, content)
+        if existing.reason == new_freeze.reason and existing.evidence == new_freeze.evidence:
+            return existing
 
-    def content_of(number: int) -> bytes:
-        return freeze_format.dump(replace(new, number=number))
+    def encode_with_number(number: int) -> bytes:
+        return freeze_format.dump(replace(new_freeze, number=number))
 
-    return replace(new, number=numbered.add(vault, paths.freeze, {key_id: content_of})[key_id])
+    numbers = numbered.add(vault, paths.freeze, {key_id: encode_with_number})
+    return replace(new_freeze, number=numbers[key_id])
 
 
 def read_evidence(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
     """The evidence of all freezes of each key, held or lifted."""
-    return {
-        key_id: [
-            text
-            for number, content in enumerate(series, start=1)
-            for text in freeze_format.parse(key_id, number, content).evidence
-        ]
-        for key_id, series in read_contents(vault, key_ids).items()
-    }
+    evidence: dict[str, list[str]] = {}
+    for key_id, contents in read_contents(vault, key_ids).items():
+        evidence[key_id] = []
+        for number, content in enumerate(contents, start=1):
+            evidence[key_id].extend(freeze_format.parse(key_id, number, content).evidence)
+    return evidence
 
 
 def read_contents(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
@@ -86,45 +91,57 @@ def read_contents(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]
     return numbered.read(vault, paths.freeze, key_ids)
 
 
-def find_frozen(vault: Vault, key_ids: Iterable[str], walked: Walked | None = None) -> dict[str, Frozen]:
+def find_frozen(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked | None = None) -> dict[str, Frozen]:
     """Those of ``key_ids`` that are frozen, each with the revisions for which that is lifted, if there are any.
 
     Args:
         walked: the revisions of these keys, where they were read already.
     """
-    return judge_frozen(vault, read_contents(vault, key_ids), walked)
+    return judge_frozen(vault, read_contents(vault, key_ids), revisions_by_key)
 
 
 def judge_frozen(
-    vault: Vault, series_by_key: Mapping[str, Sequence[bytes]], walked: Walked | None = None
+    vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: Walked | None = None
 ) -> dict[str, Frozen]:
     """The same of freezes that were read already, with ``read_contents``."""
-    frozen_keys = {key_id: series for key_id, series in series_by_key.items() if series}
-    if not frozen_keys:
+    freeze_ids = {}
+    for key_id, contents in contents_by_key.items():
+        if contents:
+            freeze_ids[key_id] = freeze_format.freeze_id(key_id, contents)
+    if not freeze_ids:
         return {}
-    ids = {key_id: freeze_format.freeze_id(key_id, series) for key_id, series in frozen_keys.items()}
-    revisions = _list_sound(_walk(vault, ids) if walked is None else walked, ids)
-    lifted = _find_lifted_revisions(vault, ids, revisions)
-    return {
-        key_id: Frozen(freeze_format.parse(key_id, 1, series[0]), ids[key_id], lifted[key_id])
-        for key_id, series in frozen_keys.items()
-        if not lifted[key_id] or lifted[key_id] != {revision.number for revision in revisions[key_id]}
-    }
+
+    if revisions_by_key is None:
+        revisions_by_key = _walk(vault, freeze_ids)
+    valid = _list_sound(revisions_by_key, freeze_ids)
+    unfrozen = _find_lifted_revisions(vault, freeze_ids, valid)
+
+    frozen = {}
+    for key_id, freeze_id in freeze_ids.items():
+        all_numbers = {revision.number for revision in valid[key_id]}
+        if unfrozen[key_id] and unfrozen[key_id] == all_numbers:
+            continue
+        first_freeze = freeze_format.parse(key_id, 1, contents_by_key[key_id][0])
+        frozen[key_id] = Frozen(first_freeze, freeze_id, unfrozen[key_id])
+    return frozen
 
 
-def find_closed(vault: Vault, key_ids: Iterable[str], walked: Walked | None = None) -> dict[str, Frozen]:
+def find_closed(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked | None = None) -> dict[str, Frozen]:
     """Those of ``key_ids`` that are frozen and of which nothing was lifted; ``walked`` as for ``find_frozen``."""
-    return {key_id: freeze for key_id, freeze in find_frozen(vault, key_ids, walked).items() if not freeze.lifted_for}
+    frozen = find_frozen(vault, key_ids, revisions_by_key)
+    return {key_id: frozen_key for key_id, frozen_key in frozen.items() if not frozen_key.lifted_for}
 
 
-def list_usable(series: Iterable[records.RevisionOrProblem], freeze: Frozen | None) -> list[Record]:
+def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Frozen | None) -> list[Record]:
     """The sound revisions that may be used: all of a key that is not frozen, else those for which that is lifted."""
-    sound = records.list_valid(series)
-    return [item for item in sound if freeze is None or item.number in freeze.lifted_for]
+    valid = records.list_valid(revisions)
+    if frozen_key is None:
+        return valid
+    return [revision for revision in valid if revision.number in frozen_key.lifted_for]
 
 
 def read_lifts(
-    vault: Vault, freeze_ids: Mapping[str, str], agents: Mapping[str, Iterable[str]]
+    vault: Vault, freeze_ids: Mapping[str, str], agent_ids: Mapping[str, Iterable[str]]
 ) -> dict[str, dict[str, list[bytes]]]:
     """Per key ID and agent ID the envelopes of lifts, oldest first and unverified, in one bulk read.
 
@@ -132,15 +149,16 @@ def read_lifts(
         freeze_ids: by key ID.
         agents: agent IDs by key ID.
     """
-    wanted = {
-        paths.lift(key_id, freeze_ids[key_id], agent_id, number): (key_id, agent_id)
-        for key_id, ids in agents.items()
-        for agent_id in ids
-        for number in range(1, MOST_LIFTS + 1)
-    }
+    key_and_agent_by_path = {}
+    for key_id, agent_ids_of_key in agent_ids.items():
+        for agent_id in agent_ids_of_key:
+            for number in range(1, MOST_LIFTS + 1):
+                path = paths.lift(key_id, freeze_ids[key_id], agent_id, number)
+                key_and_agent_by_path[path] = (key_id, agent_id)
+    objects = vault.read(key_and_agent_by_path)
+
     envelopes: dict[str, dict[str, list[bytes]]] = {key_id: {} for key_id in freeze_ids}
-    objects = vault.read(wanted)
-    for path, (key_id, agent_id) in wanted.items():
+    for path, (key_id, agent_id) in key_and_agent_by_path.items():
         if path in objects:
             envelopes[key_id].setdefault(agent_id, []).append(objects[path])
     return envelopes
@@ -150,36 +168,30 @@ def _walk(vault: Vault, key_ids: Iterable[str]) -> Walked:
     try:
         return records.walk(vault, key_ids)
     except VaultForbidden:
-        # Who may not read the records cannot see whose word lifts a freeze: all hold.
+        # Without the records it is unknown which agents may unfreeze a key, so all freezes stay in force.
         return {}
 
 
-def _list_sound(walked: Walked, key_ids: Iterable[str]) -> dict[str, list[Record]]:
-    return {
-        key_id: [revision for revision in walked.get(key_id, ()) if isinstance(revision, Record)] for key_id in key_ids
-    }
+def _list_sound(revisions_by_key: Walked, key_ids: Iterable[str]) -> dict[str, list[Record]]:
+    return {key_id: records.list_valid(revisions_by_key.get(key_id, ())) for key_id in key_ids}
 
 
 def _find_lifted_revisions(
-    vault: Vault, freeze_ids: Mapping[str, str], revisions: Mapping[str, Sequence[Record]]
+    vault: Vault, freeze_ids: Mapping[str, str], valid: Mapping[str, Sequence[Record]]
 ) -> dict[str, frozenset[int]]:
-    # Not at the top: almost no run sees a frozen key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
-
-    agents = {key_id: agents_of(sound) for key_id, sound in revisions.items()}
+    agent_ids = {key_id: agents_of(revisions) for key_id, revisions in valid.items()}
     try:
-        signed = read_lifts(vault, freeze_ids, agents)
+        approvals = read_lifts(vault, freeze_ids, agent_ids)
     except VaultForbidden:
-        # A server whose policies are of an earlier release has no place for lifts.
-        signed = {}
-    superseded = current_revisions.find_superseded(vault, revisions)
-    return {
-        key_id: find_lifted_revisions(
-            sound, lift_statement.make_poll(key_id, freeze_ids[key_id], signed.get(key_id, {})), superseded[key_id]
-        )
-        for key_id, sound in revisions.items()
-    }
+        # A server with the policies of an earlier release cannot store unfreeze approvals.
+        approvals = {}
+    superseded = current_revisions.find_superseded(vault, valid)
+
+    unfrozen = {}
+    for key_id, revisions in valid.items():
+        poll = lift_statement.make_poll(key_id, freeze_ids[key_id], approvals.get(key_id, {}))
+        unfrozen[key_id] = find_lifted_revisions(revisions, poll, superseded[key_id])
+    return unfrozen
 
 
 def agents_of(revisions: Iterable[Record]) -> set[str]:
@@ -198,13 +210,21 @@ def find_lifted_revisions(valid: Sequence[Record], poll: Poll, superseded: Colle
     Args:
         superseded: numbers of those.
     """
-    lifted = {record.number for record in valid if any(count_votes(group, poll).has_quorum for group in record.groups)}
-    shut = {
-        record.sealed_key
-        for record in valid
-        if record.number not in lifted and record.number not in superseded and has_quorum(record)
-    }
-    return frozenset(record.number for record in valid if record.number in lifted and record.sealed_key not in shut)
+    approved = set()
+    for revision in valid:
+        if any(count_votes(group, poll).has_quorum for group in revision.groups):
+            approved.add(revision.number)
+
+    blocked_sealed_keys = set()
+    for revision in valid:
+        if revision.number not in approved and revision.number not in superseded and has_quorum(revision):
+            blocked_sealed_keys.add(revision.sealed_key)
+
+    unfrozen = set()
+    for revision in valid:
+        if revision.number in approved and revision.sealed_key not in blocked_sealed_keys:
+            unfrozen.add(revision.number)
+    return frozenset(unfrozen)
 
 
 def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:

@@ -44,6 +44,14 @@ _STATES = {
 }
 #: Rows of each state that the summary names.
 _NAMED = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
+#: The states that fail the task, with their remedies.
+_FAILURES = {
+    "alarm": "archived key(s) may sign: check the evidence, and revoke their certificates if it is genuine",
+    "failed": "file(s) or key(s) could not be imported: correct the list or the files, and run again",
+}
+#: The refusals for which a key is reported as a signing or dual-use key.
+_SIGNING_KEY_REFUSALS = SIGNS - {"UsageConflictRefused", "FrozenRefused"}
+_UTF8_BYTE_ORDER_MARK = b"\xef\xbb\xbf"
 
 
 class _KeyMembers(TypedDict, total=False):
@@ -90,7 +98,8 @@ def _check_destination(path: str) -> None:
     """Only an earlier report is replaced: a mistyped path must not cost the list or a vault."""
     try:
         with contextlib.suppress(FileNotFoundError), open(path, "rb") as existing:
-            if (beginning := existing.read(64)) and not _HEADER.match(beginning):
+            beginning = existing.read(64)
+            if beginning and not _HEADER.match(beginning):
                 raise OptionError(f"report: {path} exists and is not the report of an import; name another file")
         if not os.path.isdir(os.path.dirname(path)):
             raise OptionError(f"report: the directory of {path} does not exist on the controller; create it")
@@ -119,71 +128,99 @@ class Report:
         for row in rows:
             cells = _describe(row)
             self._spool.write(_encode(cells.get(column) for column in _COLUMNS))
+
             state = cells["state"]
             if "key_id" in row and (row["key_id"], state) in counted:
                 continue
             counted.add((row.get("key_id"), state))
-            self._counts[state] += 1
-            self._new += bool(row.get("changed"))
-            if state == "archived":
-                self._owners.add(row["owner"])
-            if len(self._named[state]) < _NAMED.get(state, 0):
-                reason = f": {cells['reason']}" if state != "dual-use" else ""
-                self._named[state].append(show(f"  line {row['line']} {row['file']}".rstrip() + reason))
+            self._add_to_summary(cells)
 
-    def finish(self, files: int) -> TaskResult:
+    def _add_to_summary(self, cells: _Cells) -> None:
+        """Count a row, and name it in the summary if it is among the first of its state."""
+        state = cells["state"]
+        self._counts[state] += 1
+        if cells.get("changed"):
+            self._new += 1
+        if state == "archived":
+            self._owners.add(cells["owner"])
+
+        if len(self._named[state]) < _NAMED.get(state, 0):
+            line = f"  line {cells['line']} {cells['file']}".rstrip()
+            if state != "dual-use":
+                line += f": {cells['reason']}"
+            self._named[state].append(show(line))
+
+    def finish(self, file_count: int) -> TaskResult:
         """Write the report, except in check mode; returns the task's result."""
         path = None if self._check_mode else self._path
         if path:
             self._spool.seek(0)
-            safe_files.replace(NewFile(path, b"\xef\xbb\xbf" + _encode(_COLUMNS), more=self._spool))
-        counts = {state.replace("-", "_"): count for state, count in self._counts.items()}
-        return {
-            "changed": bool(self._new),
-            "counts": {"files": files, "owners": len(self._owners), "new": self._new, **counts},
-            "report": path,
-            "lines": [f"{files} file(s) in the list", *self._summarize(), *([f"Report: {path}"] if path else [])],
-        }
+            header = _UTF8_BYTE_ORDER_MARK + _encode(_COLUMNS)
+            safe_files.replace(NewFile(path, header, more=self._spool))
+
+        counts = {"files": file_count, "owners": len(self._owners), "new": self._new}
+        for state, count in self._counts.items():
+            counts[state.replace("-", "_")] = count
+
+        lines = [f"{file_count} file(s) in the list", *self._summarize()]
+        if path:
+            lines.append(f"Report: {path}")
+        return {"changed": bool(self._new), "counts": counts, "report": path, "lines": lines}
 
     def _summarize(self) -> Iterator[str]:
         verb = "would be archived" if self._check_mode else "are archived"
         yield f"{self._counts['archived']} key(s) of {len(self._owners)} owner(s) {verb}, {self._new} of them new"
+
         for state, text in _STATES.items():
-            if state == "dual-use" or (self._counts[state] and state != "archived"):
-                yield f"{self._counts[state]} {text if self._counts[state] else 'dual-use keys'}"
-                yield from self._named[state]
-                if 0 < len(self._named[state]) < self._counts[state]:
-                    yield f"  and {self._counts[state] - len(self._named[state])} more"
+            count = self._counts[state]
+            if state == "dual-use" and not count:
+                yield "0 dual-use keys"
+            if state == "archived" or not count:
+                continue
+
+            yield f"{count} {text}"
+            examples = self._named[state]
+            yield from examples
+            if 0 < len(examples) < count:
+                yield f"  and {count - len(examples)} more"
 
     def list_warnings(self) -> list[str]:
         """About keys that only the old archive has, and about owners whose history may be split."""
+        warnings = []
+        not_archived = self._counts["dual-use"] + self._counts["refused"]
+        if not_archived:
+            warnings.append(
+                f"{not_archived} key(s) that may decrypt data are not archived; keep the old archive for them"
+            )
+
         spellings: dict[str, list[str]] = {}
         for owner in sorted(self._owners):
             spellings.setdefault(owner.casefold(), []).append(owner)
-        alike = [" and ".join(owners) for owners in spellings.values() if owners[1:]]
-        warnings = []
-        if kept := self._counts["dual-use"] + self._counts["refused"]:
-            warnings.append(f"{kept} key(s) that may decrypt data are not archived; keep the old archive for them")
-        if alike:
+        ambiguous = [" and ".join(owners) for owners in spellings.values() if len(owners) > 1]
+        if ambiguous:
             warnings.append(
-                f"{len(alike)} owner(s) are spelled in several ways and count as different people, such as "
-                f"{show(alike[0])}; give each one spelling in the list, and run again"
+                f"{len(ambiguous)} owner(s) are spelled in several ways and count as different people, such as "
+                f"{show(ambiguous[0])}; give each one spelling in the list, and run again"
             )
         return warnings
 
     def explain_failure(self) -> str:
         """Why the import is not complete; empty if it is."""
-        causes = {
-            "alarm": "archived key(s) may sign: check the evidence, and revoke their certificates if it is genuine",
-            "failed": "file(s) or key(s) could not be imported: correct the list or the files, and run again",
-        }
-        return "; ".join(f"{self._counts[state]} {text}" for state, text in causes.items() if self._counts[state])
+        causes = []
+        for state, text in _FAILURES.items():
+            if self._counts[state]:
+                causes.append(f"{self._counts[state]} {text}")
+        return "; ".join(causes)
 
 
 def _describe(row: ReportRow) -> _Cells:
     problem = row["error"] or row.get("refusal")
-    error_class = problem.get("class") if problem else None
-    reason = problem.get("message") if problem else None
+    error_class = None
+    reason = None
+    if problem:
+        error_class = problem.get("class")
+        reason = problem.get("message")
+
     if row["error"]:
         state = "failed"
     elif "key_id" not in row:
@@ -193,7 +230,7 @@ def _describe(row: ReportRow) -> _Cells:
         state = "archived"
     elif row["alarm"]:
         state = "alarm"
-    elif problem["class"] in SIGNS - {"UsageConflictRefused", "FrozenRefused"}:
+    elif problem["class"] in _SIGNING_KEY_REFUSALS:
         state = "dual-use" if row["may_decrypt"] else "signing"
     else:
         state = "refused"
@@ -201,6 +238,11 @@ def _describe(row: ReportRow) -> _Cells:
 
 
 def _encode(cells: Iterable[object]) -> bytes:
+    escaped = []
+    for cell in cells:
+        text = "" if cell is None else str(cell)
+        escaped.append(_FORMULA.sub(r"\1'", show(text)))
+
     line = io.StringIO()
-    csv.writer(line).writerow(_FORMULA.sub(r"\1'", show("" if cell is None else str(cell))) for cell in cells)
+    csv.writer(line).writerow(escaped)
     return line.getvalue().encode("utf-8")

@@ -50,19 +50,19 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
 
     All records are read, since nothing in a vault is sorted by owner: some seconds for 10,000 keys.
     """
-    own: dict[str, tuple[records.RevisionOrProblem, ...]] = {}
-    unknown: list[str] = []
-    everybody: set[str] = set()
-    listed = records.list_objects(vault)
-    while chunk := [key_id for key_id, dummy in islice(listed, _KEYS)]:
-        for key_id, revisions in records.walk(vault, chunk).items():
+    own_revisions: dict[str, tuple[records.RevisionOrProblem, ...]] = {}
+    without_owner: list[str] = []
+    all_owners: set[str] = set()
+    listing = records.list_objects(vault)
+    while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS)]:
+        for key_id, revisions in records.walk(vault, key_ids).items():
             owners = owners_of(revisions)
-            everybody |= owners
+            all_owners |= owners
             if key_owner in owners:
-                own[key_id] = revisions
+                own_revisions[key_id] = revisions
             elif revisions and not owners:
-                unknown.append(key_id)
-    return KeyHistory(own, tuple(unknown), frozenset(everybody))
+                without_owner.append(key_id)
+    return KeyHistory(own_revisions, tuple(without_owner), frozenset(all_owners))
 
 
 def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> Walked:
@@ -74,14 +74,17 @@ def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | No
     """
     if bool(key_ids) == bool(key_owner):
         raise OptionError("keys: give either keys or key_owner (all keys of that owner), not both")
+
     if key_owner:
         history = read(vault, key_owner)
         if not history.revisions:
             raise ObjectNotFound(history.explain_unknown(key_owner))
         return history.revisions
-    walked = records.walk(vault, [check_id(key_id, "keys") for key_id in key_ids or ()])
-    records.require_known(vault, walked, "keys")
-    return walked
+
+    checked_ids = [check_id(key_id, "keys") for key_id in key_ids or ()]
+    revisions_by_key = records.walk(vault, checked_ids)
+    records.require_known(vault, revisions_by_key, "keys")
+    return revisions_by_key
 
 
 def owners_of(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:

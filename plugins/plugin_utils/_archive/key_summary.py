@@ -12,11 +12,11 @@ from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HandoverIncomplete
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+#: The maximum number of keys that a summary names.
 _LISTED = 10
 
 
@@ -39,17 +39,24 @@ class _OwnedKeyRow(TypedDict):
 def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
     """A line for each of the first keys, those in rare states first, and the number of the others in each state."""
     counts = Counter(states.values())
-    ordered = sorted(states, key=lambda key_id: counts[states[key_id]])
+    key_ids = sorted(states, key=lambda key_id: counts[states[key_id]])
+
     lines = []
-    for key_id, series in records.walk(vault, ordered[:_LISTED]).items():
-        known = [f" ({item.key_owner}, {item.host}:{item.place})" for item in series if isinstance(item, Record)]
-        lines.append(show(f"{key_id[:16]}{''.join(known[-1:])}: {states[key_id]}"))
-    rest = Counter(states[key_id] for key_id in ordered[_LISTED:])
-    return [*lines, *(show(f"{count} more: {state}") for state, count in rest.items())]
+    for key_id, revisions in records.read_valid(vault, key_ids[:_LISTED]).items():
+        name = key_id[:16]
+        if revisions:
+            latest = revisions[-1]
+            name += f" ({latest.key_owner}, {latest.host}:{latest.place})"
+        lines.append(show(f"{name}: {states[key_id]}"))
+
+    remaining_counts = Counter(states[key_id] for key_id in key_ids[_LISTED:])
+    for state, count in remaining_counts.items():
+        lines.append(show(f"{count} more: {state}"))
+    return lines
 
 
 def conclude(
-    rows: Sequence[_KeyRow | _OwnedKeyRow], verb: str, undone: Mapping[str, str], remedy: str, check_mode: bool
+    rows: Sequence[_KeyRow | _OwnedKeyRow], verb: str, unfinished: Mapping[str, str], remedy: str, check_mode: bool
 ) -> TaskResult:
     """The result of a handover step, which fails if work is left.
 
@@ -58,20 +65,24 @@ def conclude(
         undone: by key ID, why the step is not done.
         remedy: who must do what in that case.
     """
-    text = f"would be {verb}" if check_mode else verb
-    done = {
-        row["key_id"]: f"{text} (owner {row['key_owner']})" if "key_owner" in row else text
-        for row in rows
-        if row["changed"]
-    }
-    result = {"changed": bool(done), "results": rows, "summary": list_keys(done)}
-    if not undone:
+    outcome = f"would be {verb}" if check_mode else verb
+    outcomes = {}
+    for row in rows:
+        if row["changed"]:
+            owner = f" (owner {row['key_owner']})" if "key_owner" in row else ""
+            outcomes[row["key_id"]] = outcome + owner
+
+    result = {"changed": bool(outcomes), "results": rows, "summary": list_keys(outcomes)}
+    if not unfinished:
         return result
-    message = f"{len(undone)} key(s) not {verb}: {'; '.join(list_keys(undone))}. {remedy}"
+    reasons = "; ".join(list_keys(unfinished))
+    message = f"{len(unfinished)} key(s) not {verb}: {reasons}. {remedy}"
     return {**result, "failed": True, "error_class": HandoverIncomplete.__name__, "msg": message}
 
 
 def list_keys(texts: Mapping[str, str]) -> list[str]:
     """A line for each of the first keys, then the number of the others."""
     lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_LISTED]]
-    return lines + ([f"and {len(texts) - _LISTED} more"] if len(texts) > _LISTED else [])
+    if len(texts) > _LISTED:
+        lines.append(f"and {len(texts) - _LISTED} more")
+    return lines

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -43,7 +44,12 @@ class KeysInVault:
 
     def list_latest(self) -> list[Record]:
         """Return the latest valid revision of each key that has one."""
-        return [revision for key_id in self.revisions for revision in self.records(key_id)[-1:]]
+        latest = []
+        for key_id in self.revisions:
+            valid = self.records(key_id)
+            if valid:
+                latest.append(valid[-1])
+        return latest
 
     def archives(self, key_id: str) -> tuple[Record, ...]:
         """Those of them that a recovery could take."""
@@ -52,15 +58,19 @@ class KeysInVault:
 
 def read(vault: Vault, key_ids: Iterable[str]) -> KeysInVault:
     """What the vault has about these keys."""
-    wanted = set(key_ids)
-    revisions = records.walk(vault, wanted)
-    whole = records.list_intact(vault, (revision for series in revisions.values() for revision in series))
-    intact = frozenset((revision.key_id, revision.number) for revision in whole)
-    broken = {key_id for key_id, series in revisions.items() if series} - {key_id for key_id, dummy in intact}
+    unique_ids = set(key_ids)
+    revisions = records.walk(vault, unique_ids)
+    intact = records.list_intact(vault, chain.from_iterable(revisions.values()))
+    registered = signing_register.find_registered(vault, unique_ids)
+    frozen = freezes.find_closed(vault, unique_ids, revisions)
+
+    with_record = {key_id for key_id in revisions if revisions[key_id]}
+    with_intact_archive = {revision.key_id for revision in intact}
+    destroyed = destroyed_archives.find(vault, with_record - with_intact_archive)
     return KeysInVault(
-        registered=signing_register.find_registered(vault, wanted),
-        frozen={key_id: freeze.reason for key_id, freeze in freezes.find_closed(vault, wanted, revisions).items()},
+        registered=registered,
+        frozen={key_id: frozen_key.reason for key_id, frozen_key in frozen.items()},
         revisions=revisions,
-        whole=intact,
-        destroyed=destroyed_archives.find(vault, broken),
+        whole=frozenset((revision.key_id, revision.number) for revision in intact),
+        destroyed=destroyed,
     )

@@ -71,14 +71,17 @@ class Belonging:
     expected: Mapping[str, str] = field(repr=False)
     named: Mapping[str, str]
 
-    def including(self, receipted: Mapping[str, str]) -> Belonging:
+    def including(self, expected_by_receipts: Mapping[str, str]) -> Belonging:
         """With the keys that only the host's receipts expect."""
-        return Belonging(self.expected, {**receipted, **self.named})
+        return Belonging(self.expected, {**expected_by_receipts, **self.named})
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
         """By key reference, the IDs of those that a module's results report as lost."""
-        named = (row for row in rows if self.named and row["key"] in self.named)
-        return {row["key"]: self.named[row["key"]] for row in named if _is_lost(row)}
+        lost = {}
+        for row in rows:
+            if self.named and row["key"] in self.named and _is_lost(row):
+                lost[row["key"]] = self.named[row["key"]]
+        return lost
 
 
 def _is_lost(row: _StateRow | _ActionRow) -> bool:
@@ -87,9 +90,9 @@ def _is_lost(row: _StateRow | _ActionRow) -> bool:
 
 def read_receipted(reply: AnyHostReply) -> dict[str, str]:
     """By key reference, the key IDs that the host's receipts expect."""
-    receipted = _read_texts(reply, "receipted")
+    key_ids = _read_texts(reply, "receipted")
     with checked_form("its receipts"):
-        return {key: check_digest(key_id) for key, key_id in receipted.items()}
+        return {key: check_digest(key_id) for key, key_id in key_ids.items()}
 
 
 def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
@@ -100,45 +103,66 @@ def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostR
     usages = _read_texts(reply, "unlocated")
     with checked_form("its receipts"):
         key_ids = [check_digest(key_id) for key_id in usages]
-    archived = _read_records(vault, key_ids)
-    others = {series[-1].host for series in archived.values() if series} - {host}
-    located = {
-        place: key_id
-        for other in sorted(others)
-        for place, key_id in places.find_expected(vault, other).items()
-        if key_id in usages
-    }
-    unknown: dict[str | None, str] = {usages[key_id]: key_id for key_id, series in archived.items() if not series}
-    return {
-        item["key"]: key_id
-        for item in items
-        if (key_id := located.get(places.normalize(item["key"])) or unknown.get(item["usage"]))
-    }
+
+    archiving_hosts = set()
+    unrecorded_by_usage: dict[str | None, str] = {}
+    for key_id, revisions in _read_records(vault, key_ids).items():
+        if revisions:
+            archiving_hosts.add(revisions[-1].host)
+        else:
+            unrecorded_by_usage[usages[key_id]] = key_id
+
+    recorded_by_location = {}
+    for other_host in sorted(archiving_hosts - {host}):
+        for location, key_id in places.find_expected(vault, other_host).items():
+            if key_id in usages:
+                recorded_by_location[location] = key_id
+
+    matches = {}
+    for item in items:
+        matching_id = recorded_by_location.get(places.normalize(item["key"]))
+        if not matching_id:
+            matching_id = unrecorded_by_usage.get(item["usage"])
+        if matching_id:
+            matches[item["key"]] = matching_id
+    return matches
 
 
 def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> Sound:
-    return {key_id: [] for key_id in key_ids} if vault is None else records.read_valid(vault, set(key_ids))
+    if vault is None:
+        return {key_id: [] for key_id in key_ids}
+    return records.read_valid(vault, set(key_ids))
 
 
 def _read_texts(reply: AnyHostReply, name: str) -> dict[str, str]:
-    value = reply.relay.get(name, {}) if isinstance(reply.relay, dict) else {}
+    if not isinstance(reply.relay, dict):
+        return {}
+    value = reply.relay.get(name, {})
     with checked_form("its receipts"):
         if not isinstance(value, dict) or not all(isinstance(text, str) for text in value.values()):
             raise FormatError(f"{name} is not a mapping of strings")
     return value
 
 
-def find_belonging(vault: Vault, host: str, keys: Iterable[str], known: Mapping[str, str] | None = None) -> Belonging:
+def find_belonging(
+    vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None
+) -> Belonging:
     """What belongs at these places of a host; ``known`` saves asking the vault."""
-    expected = places.find_expected(vault, host) if known is None else known
-    belongs = {key: expected.get(places.normalize(key), "") for key in keys}
-    return Belonging(expected, {key: key_id for key, key_id in belongs.items() if key_id})
+    if expected is None:
+        expected = places.find_expected(vault, host)
+
+    key_ids = {}
+    for key in keys:
+        key_id = expected.get(places.normalize(key))
+        if key_id:
+            key_ids[key] = key_id
+    return Belonging(expected, key_ids)
 
 
-def note(vault: Vault, host: str, keys: Mapping[str, str], known: Belonging) -> list[str]:
+def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Belonging) -> list[str]:
     """Note what belongs where from now on; returns warnings."""
     try:
-        places.note(vault, host, keys, known.expected)
+        places.note(vault, host, keys, previous.expected)
     except VaultForbidden:
         return [
             "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "
@@ -162,33 +186,42 @@ def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost
     Args:
         lost: key reference to key ID.
     """
-    known = _read_records(vault, lost.values())
-    shown = []
+    revisions = _read_records(vault, lost.values())
+    descriptions = []
     for key, key_id in lost.items():
-        archived = f", archived {known[key_id][0].created[:10]}" if known[key_id] else ""
-        shown.append(f"{key} (key {key_id[:16]}...{archived})")
-    is_single = len(shown) == 1
-    number, place = ("A key is lost", "its place") if is_single else (f"{len(shown)} keys are lost", "their places")
+        archive_date = ""
+        if revisions[key_id]:
+            archive_date = f", archived {revisions[key_id][0].created[:10]}"
+        descriptions.append(f"{key} (key {key_id[:16]}...{archive_date})")
+
+    if len(descriptions) == 1:
+        headline = "A key is lost, and no replacement was generated in its place"
+    else:
+        headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
+    command = request_command(inventory, host, lost)
+    remedy = _write_remedy(vault is not None, host, command, revisions)
     return (
-        f"{number}, and no replacement was generated in {place}: {'; '.join(shown)}. The other keys were processed. "
-        "(If the old data is not needed, 'lost: replace' in keyops_keys generates a new key.) "
-        + _write_remedy(vault is not None, host, request_command(inventory, host, lost), known)
+        f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "
+        f"(If the old data is not needed, 'lost: replace' in keyops_keys generates a new key.) {remedy}"
     )
 
 
-def _write_remedy(has_vault: bool, host: str, command: str, known: Sound) -> str:
-    if not all(known.values()):
+def _write_remedy(has_vault: bool, host: str, command: str, revisions_by_key: Sound) -> str:
+    if not all(revisions_by_key.values()):
         cause = "this vault has no record of the key" if has_vault else "no vault is configured"
         return (
             f"The host has an archive receipt, but {cause}. Set keyops_vault to the vault that archived it, then "
             f"request it with: {command}"
         )
-    former = [series[-1].host for series in known.values() if all(each.host != host for each in series)]
-    if former:
-        return (
-            f"It was archived from the host {former[0]!r}. Only if that is a former name of {host}, request it "
-            f"with: {command} -e {shlex.quote(f'keyops_former_host={former[0]}')}"
-        )
+
+    for revisions in revisions_by_key.values():
+        if all(revision.host != host for revision in revisions):
+            former_host = revisions[-1].host
+            variable = shlex.quote(f"keyops_former_host={former_host}")
+            return (
+                f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, request it "
+                f"with: {command} -e {variable}"
+            )
     return f"To recover it, request it with: {command}"
 
 
@@ -200,10 +233,10 @@ def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) ->
         host: inventory name.
         keys: key references.
     """
-    named = list(keys)
-    # Where it can be, without double quotes: Ansible may show a message as JSON, and the command is to be copied.
-    if all(_PLAIN.fullmatch(key) for key in named):
-        places = f"keyops_request_places={','.join(named)}"
+    locations = list(keys)
+    # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.
+    if all(_PLAIN.fullmatch(location) for location in locations):
+        variable = f"keyops_request_places={','.join(locations)}"
     else:
-        places = json.dumps({"keyops_request_places": named})
-    return write_command(inventory, "request", f"keyops_host={host}", "keyops_reason=lost", places)
+        variable = json.dumps({"keyops_request_places": locations})
+    return write_command(inventory, "request", f"keyops_host={host}", "keyops_reason=lost", variable)

@@ -39,16 +39,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
 
 def read_sealed_keys(
     relayed: Mapping[str, RelayedKey],
-    answers: Mapping[str, str],
+    expected_answers: Mapping[str, str],
     owners: Mapping[str, str],
     groups: tuple[RecoveryGroup, ...],
 ) -> dict[str, SealedKey]:
     """By key ID what the host has sealed; raises unless it gave these answers to the possession challenges."""
-    if set(relayed) != set(answers):
+    if set(relayed) != set(expected_answers):
         raise RecordMismatch("the host did not seal the requested keys; run again")
-    for key_id, item in relayed.items():
-        possession.check_answer(answers[key_id], item["possession"])
-    return {key_id: _read_sealed_key(item, owners[key_id], groups) for key_id, item in relayed.items()}
+    for key_id, key in relayed.items():
+        possession.check_answer(expected_answers[key_id], key["possession"])
+    return {key_id: _read_sealed_key(key, owners[key_id], groups) for key_id, key in relayed.items()}
 
 
 def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
@@ -56,15 +56,16 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
     message = canonical.decode(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
         raise DigestMismatch("a sealed key does not match its digest or its recovery groups; nothing was stored")
+
     sealed_groups = []
     for group, relayed_group in zip(groups, relayed["groups"]):
         if len(relayed_group["shares"]) != len(group.agents):
             raise DigestMismatch("a sealed key does not have a share for every agent: nothing was stored")
-        shares = tuple(
-            SealedShare(agent, share["share_digest"], canonical.decode(share["message"]))
-            for agent, share in zip(group.agents, relayed_group["shares"])
-        )
-        sealed_groups.append(SealedGroup(group.name, group.threshold, relayed_group["kek_id"], shares))
+        shares = []
+        for agent, share in zip(group.agents, relayed_group["shares"]):
+            shares.append(SealedShare(agent, share["share_digest"], canonical.decode(share["message"])))
+        sealed_groups.append(SealedGroup(group.name, group.threshold, relayed_group["kek_id"], tuple(shares)))
+
     return SealedKey(
         key_id=relayed["key_id"],
         key_owner=key_owner,
@@ -77,19 +78,20 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
 
 
 def make_records(
-    host: str, items: list[KeyItem], chunk: list[Decision], sealed: Mapping[str, SealedKey]
+    host: str, items: list[KeyItem], decisions: list[Decision], sealed: Mapping[str, SealedKey]
 ) -> list[Record]:
     """A record for each of these items of ``keys``."""
-    return [
-        record_of(
+    new_records = []
+    for item, decision in zip(items, decisions):
+        new_record = record_of(
             sealed[decision.key_id],
             _read_facts(decision),
             host=host,
             place=item["place"] or decision.row["key"],
             certificates=decision.certificates,
         )
-        for item, decision in zip(items, chunk)
-    ]
+        new_records.append(new_record)
+    return new_records
 
 
 def add_certificates(item: KeyItem, decision: Decision) -> Record:
@@ -100,17 +102,17 @@ def add_certificates(item: KeyItem, decision: Decision) -> Record:
     """
     if decision.revision is None:
         raise AssertionError("only a key with an archive comes here")
-    built = replace(
+    new_record = replace(
         decision.revision,
         place=item["place"] or decision.row["key"],
         created=times.write_time(times.now()),
         certificates=tuple(sorted(set(decision.certificates), key=canonical.hash_bytes)),
     )
-    return _check(built)
+    return _check(new_record)
 
 
-def _check(built: Record) -> Record:
-    parsed = record.parse(record.dump(built))
+def _check(new_record: Record) -> Record:
+    parsed = record.parse(record.dump(new_record))
     revisions.check(parsed)
     return parsed
 
@@ -121,15 +123,17 @@ def _read_facts(decision: Decision) -> KeyFacts:
     return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])
 
 
-def make_receipt(record: Record, head: Head, row: FactsRow) -> RelayedReceipt:
+def make_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
     """What the host keeps of an archive."""
+    # A PKCS#12 file is a copy that may be removed, so its receipt names no location.
+    location = "" if row["container"] == "pkcs12" else places.normalize(row["key"])
     return {
-        "key_id": record.key_id,
-        "usage": record.usage,
-        "sealed_key": record.sealed_key,
+        "key_id": revision.key_id,
+        "usage": revision.usage,
+        "sealed_key": revision.sealed_key,
         "log_number": head.number,
         "log_digest": head.digest,
-        "place": "" if row["container"] == "pkcs12" else places.normalize(row["key"]),
+        "place": location,
     }
 
 
@@ -169,7 +173,7 @@ def record_of(
     """
     if sealed.key_id != facts.key_id or canonical.hash_bytes(sealed.message) != sealed.digest:
         raise RecordMismatch("the sealed key does not belong to the key that was examined")
-    built = Record(
+    new_record = Record(
         key_id=facts.key_id,
         number=1,
         key_owner=sealed.key_owner,
@@ -184,21 +188,23 @@ def record_of(
         groups=tuple(_read_group(group, bool(sealed.wrapping)) for group in sealed.groups),
         wrapping=sealed.wrapping,
     )
-    return _check(built)
+    return _check(new_record)
 
 
 def objects_of(sealed: SealedKey) -> dict[str, bytes]:
     """What must be in the vault before the record is: the sealed key and the shares, by their paths."""
-    shares = [share for group in sealed.groups for share in group.shares]
-    return {
-        paths.sealed_key(sealed.digest): sealed.message,
-        **{paths.share(share.agent.agent_id, canonical.hash_bytes(share.message)): share.message for share in shares},
-    }
+    objects = {paths.sealed_key(sealed.digest): sealed.message}
+    for group in sealed.groups:
+        for share in group.shares:
+            path = paths.share(share.agent.agent_id, canonical.hash_bytes(share.message))
+            objects[path] = share.message
+    return objects
 
 
 def _read_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
-    agents = tuple(
-        RecordedAgent(
+    agents = []
+    for share in group.shares:
+        agent = RecordedAgent(
             name=share.agent.name,
             agent_id=share.agent.agent_id,
             encryption_certificate=share.agent.encryption_certificate,
@@ -207,6 +213,5 @@ def _read_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
             share=canonical.hash_bytes(share.message),
             wrapping_certificate=share.agent.wrapping_certificate if from_token else b"",
         )
-        for share in group.shares
-    )
-    return RecordedGroup(group.name, group.threshold, group.kek_id, agents)
+        agents.append(agent)
+    return RecordedGroup(group.name, group.threshold, group.kek_id, tuple(agents))

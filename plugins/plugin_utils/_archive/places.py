@@ -48,7 +48,7 @@ def find_expected(vault: Vault, host: str) -> Expected:
     """What belongs on this host."""
     try:
         notes = _read_notes(vault, [host])[host]
-        if notes or vault.exists([paths.places(_make_name(_NO_HOST), 1)]):
+        if notes or vault.exists([_build_marker_path()]):
             return _fold(notes)
     except VaultForbidden:
         return from_records(vault).get(host, {})
@@ -58,14 +58,14 @@ def find_expected(vault: Vault, host: str) -> Expected:
 def find_everywhere(vault: Vault, hosts: Iterable[str]) -> dict[str, Expected]:
     """The same for many hosts, for a credential that only reads."""
     try:
-        if vault.exists([paths.places(_make_name(_NO_HOST), 1)]):
+        if vault.exists([_build_marker_path()]):
             return {host: _fold(notes) for host, notes in _read_notes(vault, hosts).items()}
     except VaultForbidden:
-        pass  # as below: the records say it too
+        pass  # the records have the same information
     return from_records(vault)
 
 
-def note(vault: Vault, host: str, keys: Mapping[str, str], before: Mapping[str, str]) -> None:
+def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Mapping[str, str]) -> None:
     """Note which key belongs at each place, an empty key ID where none does; what is noted already is not repeated.
 
     Args:
@@ -74,97 +74,121 @@ def note(vault: Vault, host: str, keys: Mapping[str, str], before: Mapping[str, 
     Raises:
         VaultForbidden: this credential may not.
     """
-    new = {place: key_id for place, key_id in keys.items() if before.get(normalize(place), "") != key_id}
-    if new:
-        for content in _make_note_writers(host, new):
-            numbered.add(vault, paths.places, {_make_name(host): content})
+    changes = {}
+    for location, key_id in keys.items():
+        if previous.get(normalize(location), "") != key_id:
+            changes[location] = key_id
+    if not changes:
+        return
+
+    for encode in _make_note_writers(host, changes):
+        numbered.add(vault, paths.places, {_make_name(host): encode})
 
 
 def from_records(vault: Vault) -> dict[str, Expected]:
     """By host, what its newest records say, but for keys that were removed on purpose."""
     latest: dict[tuple[str, str], Record] = {}
     for revision in records.walk_all(vault):
-        if not reference.is_stored(revision.place):
-            at = (revision.host, normalize(revision.place))
-            latest[at] = max(latest.get(at, revision), revision, key=lambda record: (record.created, record.number))
-    removed = _find_removed(vault) if latest else set()
-    hosts: dict[str, Expected] = {}
-    for (host, place), revision in sorted(latest.items()):
+        if reference.is_stored(revision.place):  # a PKCS#12 file is only a copy
+            continue
+        host_and_location = (revision.host, normalize(revision.place))
+        newest = latest.get(host_and_location)
+        if newest is None or (revision.created, revision.number) > (newest.created, newest.number):
+            latest[host_and_location] = revision
+    if not latest:
+        return {}
+
+    removed = _find_removed(vault)
+    expected_by_host: dict[str, Expected] = {}
+    for (host, location), revision in sorted(latest.items()):
         if (host, revision.key_id) not in removed:
-            hosts.setdefault(host, {})[place] = revision.key_id
-    return hosts
+            expected_by_host.setdefault(host, {})[location] = revision.key_id
+    return expected_by_host
 
 
 def _find_removed(vault: Vault) -> set[tuple[str, str]]:
     """Host and key ID of what private_key removed."""
-    return {
-        (event.host, key_id)
-        for event in event_log.verify(vault).events
-        if (event.action, event.outcome) == ("provision", "success")
-        for key_id, detail in event.keys
-        if detail.startswith("removed: ")
-    }
+    removed = set()
+    for event in event_log.verify(vault).events:
+        if event.action != "provision" or event.outcome != "success":
+            continue
+        for key_id, detail in event.keys:
+            if detail.startswith("removed: "):
+                removed.add((event.host, key_id))
+    return removed
 
 
 def _complete(vault: Vault) -> dict[str, Expected]:
     """Note what the records say, once for the whole vault; returns it."""
-    hosts = from_records(vault)
-    objects = {
-        paths.places(_make_name(host), number): content(number)
-        for host, keys in [*hosts.items(), (_NO_HOST, {})]
-        for number, content in enumerate(_make_note_writers(host, keys), start=1)
-    }
-    last = paths.places(_make_name(_NO_HOST), 1)
+    expected_by_host = from_records(vault)
+    objects = {}
+    for host, keys in [*expected_by_host.items(), (_NO_HOST, {})]:
+        for number, encode in enumerate(_make_note_writers(host, keys), start=1):
+            objects[paths.places(_make_name(host), number)] = encode(number)
+    marker_path = _build_marker_path()
+    marker = objects.pop(marker_path)
+
     try:
-        # Created under these very numbers: of two that do this at once, and of notes that came since, the first stays.
-        vault.create({path: content for path, content in objects.items() if path != last})
-        vault.create({last: objects[last]})
+        # The numbers are fixed, so a concurrent conversion or a newer note that was stored first is kept.
+        vault.create(objects)
+        vault.create({marker_path: marker})
     except VaultForbidden:
-        pass  # the next one that may write does it; what is returned is the same
-    return hosts
+        pass  # the next task that may write does the conversion, and the result is the same
+    return expected_by_host
 
 
 def _read_notes(vault: Vault, hosts: Iterable[str]) -> dict[str, list[bytes]]:
-    names = {_make_name(host): host for host in hosts}
-    return {names[name]: notes for name, notes in numbered.read(vault, paths.places, names).items()}
+    hosts_by_name = {_make_name(host): host for host in hosts}
+    notes_by_name = numbered.read(vault, paths.places, hosts_by_name)
+    return {hosts_by_name[name]: notes for name, notes in notes_by_name.items()}
 
 
 def _fold(notes: Iterable[bytes]) -> Expected:
     """What all notes of a host say together."""
-    belongs: Expected = {}
-    place_of: dict[str, str] = {}
-    for place, key_id in (pair for content in notes for pair in _read(content)):
-        # A key that is noted at another place has moved there.
-        before = place_of.get(key_id, "")
-        if key_id and belongs.get(before) == key_id:
-            del belongs[before]
-        belongs[normalize(place)], place_of[key_id] = key_id, normalize(place)
-    return {place: key_id for place, key_id in belongs.items() if key_id}
+    expected: Expected = {}
+    locations_by_key_id: dict[str, str] = {}
+    for content in notes:
+        for location, key_id in _read(content):
+            # A key that is noted at another location has moved there.
+            previous_location = locations_by_key_id.get(key_id, "")
+            if key_id and expected.get(previous_location) == key_id:
+                del expected[previous_location]
+
+            normalized = normalize(location)
+            expected[normalized] = key_id
+            locations_by_key_id[key_id] = normalized
+    return {location: key_id for location, key_id in expected.items() if key_id}
 
 
 def _read(content: bytes) -> Iterator[tuple[str, str]]:
     """The pairs of one note; what is none says nothing, and hides no other."""
     try:
-        value = canonical.load_object(content, _FORMAT, _FIELDS)
-        for item in value["keys"]:
-            canonical.check_fields(item, _KEY, _FORMAT)
-            if item["key_id"]:
-                check_digest(item["key_id"])
+        parsed = canonical.load_object(content, _FORMAT, _FIELDS)
+        for entry in parsed["keys"]:
+            canonical.check_fields(entry, _KEY, _FORMAT)
+            if entry["key_id"]:
+                check_digest(entry["key_id"])
     except FormatError:
         return
-    yield from ((item["place"], item["key_id"]) for item in value["keys"])
+    for entry in parsed["keys"]:
+        yield entry["place"], entry["key_id"]
 
 
 def _make_note_writers(host: str, keys: Mapping[str, str]) -> list[Callable[[int], bytes]]:
     """Functions that write a note, each for its part of the keys: from the note's number to its content."""
-    items = [{"place": place, "key_id": key_id} for place, key_id in keys.items()]
-    chunks = [items[start : start + _KEYS] for start in range(0, max(len(items), 1), _KEYS)]
+    entries = [{"place": location, "key_id": key_id} for location, key_id in keys.items()]
     common = {"format": _FORMAT, "host": host, "created": times.write_time(times.now())}
 
-    def write(chunk: list[dict[str, str]], number: int) -> bytes:
+    def encode(chunk: list[dict[str, str]], number: int) -> bytes:
         return canonical.dumps({**common, "number": number, "keys": chunk})
 
-    return [partial(write, chunk) for chunk in chunks]
+    starts = range(0, max(len(entries), 1), _KEYS)
+    return [partial(encode, entries[start : start + _KEYS]) for start in starts]
+
+
+def _build_marker_path() -> str:
+    """Return the vault path of the marker that the key locations in all older records have been converted to notes."""
+    return paths.places(_make_name(_NO_HOST), 1)
 
 
 def _make_name(host: str) -> str:

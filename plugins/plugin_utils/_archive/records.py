@@ -12,8 +12,9 @@ sound, not true (see _formats/record.py).
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain, groupby, islice
 from typing import Union
 
@@ -26,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -60,11 +62,12 @@ Sound = dict[str, list[Record]]
 
 def walk(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProblem, ...]]:
     """Every revision of every key from 1 while they exist, in bulk rounds; an unknown key has an empty tuple."""
-    series = numbered.read(vault, paths.record, key_ids)
-    return {
-        key_id: tuple(_read_revision(key_id, number, content) for number, content in enumerate(contents, start=1))
-        for key_id, contents in series.items()
-    }
+    revisions_by_key = {}
+    for key_id, contents in numbered.read(vault, paths.record, key_ids).items():
+        revisions_by_key[key_id] = tuple(
+            _read_revision(key_id, number, content) for number, content in enumerate(contents, start=1)
+        )
+    return revisions_by_key
 
 
 def read_valid(vault: Vault, key_ids: Iterable[str]) -> Sound:
@@ -72,42 +75,47 @@ def read_valid(vault: Vault, key_ids: Iterable[str]) -> Sound:
     return {key_id: list_valid(series) for key_id, series in walk(vault, key_ids).items()}
 
 
-def list_valid(series: Iterable[RevisionOrProblem]) -> list[Record]:
+def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
     """The revisions without the problems."""
-    return [item for item in series if isinstance(item, Record)]
+    return [revision for revision in revisions_or_problems if isinstance(revision, Record)]
 
 
 def walk_all(vault: Vault) -> Iterator[Record]:
     """Every valid revision in the vault, sorted by key ID."""
-    listed = list_objects(vault)
-    while chunk := dict(islice(listed, _KEYS)):
+    listing = list_objects(vault)
+    while chunk := dict(islice(listing, _KEYS)):
         yield from chain.from_iterable(read_valid(vault, chunk).values())
 
 
 def list_agents(valid: Iterable[Record]) -> Iterator[RecordedAgent]:
     """The agents of all groups of these revisions."""
-    return (agent for revision in valid for group in revision.groups for agent in group.agents)
+    for revision in valid:
+        for group in revision.groups:
+            yield from group.agents
 
 
-def walk_listed(vault: Vault, listed: Mapping[str, Sequence[str]]) -> dict[str, tuple[RevisionOrProblem, ...]]:
+def walk_listed(vault: Vault, paths_by_key: Mapping[str, Sequence[str]]) -> dict[str, tuple[RevisionOrProblem, ...]]:
     """As ``walk``, in one round, for keys and names from ``list_objects``."""
-    objects = vault.read(path for names in listed.values() for path in names)
+    objects = vault.read(chain.from_iterable(paths_by_key.values()))
 
-    def read_series(key_id: str) -> Iterator[RevisionOrProblem]:
+    def parse_consecutive(key_id: str) -> Iterator[RevisionOrProblem]:
         number = 1
-        while (path := paths.record(key_id, number)) in objects:
+        path = paths.record(key_id, number)
+        while path in objects:
             yield _read_revision(key_id, number, objects[path])
             number += 1
+            path = paths.record(key_id, number)
 
-    return {key_id: tuple(read_series(key_id)) for key_id in listed}
+    return {key_id: tuple(parse_consecutive(key_id)) for key_id in paths_by_key}
 
 
-def require_known(vault: Vault, walked: Mapping[str, Iterable[RevisionOrProblem]], option: str) -> None:
+def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]], option: str) -> None:
     """Raise ObjectNotFound, with the nearest key ID, if one of these keys has no record."""
-    for key_id, series in walked.items():
+    for key_id, series in revisions_by_key.items():
         if not any(series):
+            suggestion = suggest_stored(vault, "records/", key_id)
             raise ObjectNotFound(
-                f"{option}: the vault has no record of key {key_id}{suggest_stored(vault, 'records/', key_id)}; look "
+                f"{option}: the vault has no record of key {key_id}{suggestion}; look "
                 "it up with the playbook status and keyops_find"
             )
 
@@ -118,43 +126,44 @@ def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, 
     Args:
         after: only keys that sort after this key ID.
     """
-    listed = paging.walk_paths(vault, "records/", f"records/{after}/{'z' * 64}" if after else "")
-    for key_id, names in groupby(listed, key=lambda path: path.split("/")[1]):
+    start_after = f"records/{after}/{'z' * 64}" if after else ""
+    listing = paging.walk_paths(vault, "records/", start_after)
+    for key_id, object_paths in groupby(listing, key=lambda path: path.split("/")[1]):
         if key_id != after:
-            yield key_id, list(names)
+            yield key_id, list(object_paths)
 
 
-def find_problems_of_names(names: Iterable[str], last: int) -> list[RecordProblem]:
+def find_problems_of_names(object_paths: Iterable[str], last_number: int) -> list[RecordProblem]:
     """Those of a key's listed objects that are not among its revisions 1 to ``last``."""
     problems = []
-    for path in names:
+    for path in object_paths:
         number = path.rsplit("/", 1)[1]
         if not re.fullmatch("[1-9][0-9]{0,11}", number) or path.count("/") != 2:
             problems.append(RecordProblem(path, "is not a valid record name; this collection did not write it"))
-        elif int(number) > last:
-            problems.append(
-                RecordProblem(
-                    path, f"follows a missing revision, or was destroyed: the last consecutive revision is {last}"
-                )
-            )
+        elif int(number) > last_number:
+            text = f"follows a missing revision, or was destroyed: the last consecutive revision is {last_number}"
+            problems.append(RecordProblem(path, text))
     return problems
 
 
-def add_many(vault: Vault, new: Sequence[Record]) -> dict[str, Record]:
+def add_many(vault: Vault, new_records: Sequence[Record]) -> dict[str, Record]:
     """Store each as the next revision of its key, in bulk; returns them with their numbers.
 
     Raises:
         DestroyedRefused: when a key's records were destroyed under dual control.
     """
-    records = {revision.key_id: revision for revision in new}
-    if len(records) != len(new):
+    records_by_key = {revision.key_id: revision for revision in new_records}
+    if len(records_by_key) != len(new_records):
         raise RecordMismatch("one key has two new records in one batch; list each key once")
 
-    def content(revision: Record) -> Callable[[int], bytes]:
-        return lambda number: record.dump(replace(revision, number=number))
+    encoders = {key_id: partial(_encode_with_number, revision) for key_id, revision in records_by_key.items()}
+    numbers = numbered.add(vault, paths.record, encoders)
+    return {key_id: replace(records_by_key[key_id], number=number) for key_id, number in numbers.items()}
 
-    got = numbered.add(vault, paths.record, {key_id: content(revision) for key_id, revision in records.items()})
-    return {key_id: replace(records[key_id], number=number) for key_id, number in got.items()}
+
+def _encode_with_number(revision: Record, number: int) -> bytes:
+    """Serialize a record with this revision number."""
+    return record.dump(replace(revision, number=number))
 
 
 def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
@@ -163,30 +172,36 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
     One question to the vault for all of them. Whoever is about to lose the last copy outside the vault asks for more
     (confirmed_archives.py).
     """
-    sound = list_valid(revisions_or_problems)
-    parts = {(revision.key_id, revision.number): parts_of(revision) for revision in sound}
-    wanted = {path for revision_parts in parts.values() for path in revision_parts}
-    existing = stored_shares.find(vault, wanted)
-    if existing != wanted and (group := find_deposited_group(vault)):
-        parts = {(revision.key_id, revision.number): parts_of(revision, group) for revision in sound}
-    return [revision for revision in sound if parts[revision.key_id, revision.number] <= existing]
+    valid = list_valid(revisions_or_problems)
+    required = {(revision.key_id, revision.number): parts_of(revision) for revision in valid}
+    all_paths = set(chain.from_iterable(required.values()))
+    existing = stored_shares.find(vault, all_paths)
+
+    if existing != all_paths:
+        # An escrow deposit contains the shares of only one group.
+        group_name = find_deposited_group(vault)
+        if group_name:
+            required = {(revision.key_id, revision.number): parts_of(revision, group_name) for revision in valid}
+    return [revision for revision in valid if required[revision.key_id, revision.number] <= existing]
 
 
 def parts_of(revision: Record, group_name: str | None = None) -> frozenset[str]:
     """The paths of its sealed key and its shares; with a name, of the shares of that group alone."""
-    groups = [group for group in revision.groups if group_name in (None, group.name)]
-    shares = (paths.share(agent.agent_id, agent.share) for group in groups for agent in group.agents)
-    return frozenset([paths.sealed_key(revision.sealed_key), *shares])
+    object_paths = [paths.sealed_key(revision.sealed_key)]
+    for group in revision.groups:
+        if group_name is None or group.name == group_name:
+            for agent in group.agents:
+                object_paths.append(paths.share(agent.agent_id, agent.share))
+    return frozenset(object_paths)
 
 
 def find_deposited_group(vault: Vault) -> str | None:
     """The group whose shares a deposit has; None in a vault that is none."""
-    # Not at the top: an archive that is whole never gets here.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
-
     try:
         content = vault.read([paths.MANIFEST]).get(paths.MANIFEST)
-        return Manifest.read_unverified(content).group if content else None
+        if not content:
+            return None
+        return Manifest.read_unverified(content).group
     except (FormatError, VaultForbidden):
         return None
 

@@ -23,35 +23,47 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 def report(vault: Vault, log: TaskLog, refused: Sequence[Decision], detail: str) -> None:
     """Write one event for the alarms among these refusals and one for the others, and a note for each alarm."""
-    alarmed = [(decision.key_id, _describe(decision)) for decision in refused if decision.is_alarm]
-    others = [(decision.row["key_id"] or "", _describe(decision)) for decision in refused if not decision.is_alarm]
-    if others:
-        log.write("archive", "refused", others, detail)
-    if alarmed:
-        log.write("archive", "alarm", alarmed, detail)
-        alarms.add(vault, {key_id: f"{log.host}: {reason}" for key_id, reason in alarmed})
+    alarm_entries = []
+    refusal_entries = []
+    for decision in refused:
+        if decision.is_alarm:
+            alarm_entries.append((decision.key_id, _describe(decision)))
+        else:
+            refusal_entries.append((decision.row["key_id"] or "", _describe(decision)))
+
+    if refusal_entries:
+        log.write("archive", "refused", refusal_entries, detail)
+    if alarm_entries:
+        log.write("archive", "alarm", alarm_entries, detail)
+        alarms.add(vault, {key_id: f"{log.host}: {reason}" for key_id, reason in alarm_entries})
 
 
 def _describe(decision: Decision) -> str:
     return f"{archive_results.name_class(decision)}: {decision.row['key']}"
 
 
-def register(vault: Vault, log: TaskLog, signing: Sequence[Decision], proofs: Mapping[str, str]) -> list[str]:
+def register(vault: Vault, log: TaskLog, signing_keys: Sequence[Decision], proofs: Mapping[str, str]) -> list[str]:
     """Enter refused signing keys into the signing register, and return a warning for each one without a proof.
 
     Raises:
         PossessionNotProven: a proof is false.
         SigningRegisterRefused: another host has archived one of the keys meanwhile.
     """
-    proven = [decision for decision in signing if decision.key_id in proofs]
-    entries = [new_archives.make_signing_entry(log.host, decision, proofs[decision.key_id]) for decision in proven]
+    entries = []
+    warnings = []
+    for decision in signing_keys:
+        if decision.key_id in proofs:
+            entries.append(new_archives.make_signing_entry(log.host, decision, proofs[decision.key_id]))
+        else:
+            key = decision.row["key"]
+            warnings.append(
+                f"{key}: the vault does not remember that this key signs, because it could not sign a proof"
+            )
     signing_register.register_and_log(vault, log, entries)
+
     # Both sides write first and look second, so one of them sees the other.
     revisions = records.read_valid(vault, [entry.key_id for entry in entries])
-    if archived := sorted(key_id for key_id, valid in revisions.items() if valid):
+    archived = sorted(key_id for key_id, valid in revisions.items() if valid)
+    if archived:
         freezes.raise_alarm(vault, log, archived)
-    return [
-        f"{decision.row['key']}: the vault does not remember that this key signs, because it could not sign a proof"
-        for decision in signing
-        if decision.key_id not in proofs
-    ]
+    return warnings

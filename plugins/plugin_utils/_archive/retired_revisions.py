@@ -33,23 +33,28 @@ def mark(vault: Vault, revisions: Iterable[Record], decision_id: str) -> None:
 
 def find_marked(vault: Vault, revisions: Iterable[tuple[str, int]]) -> set[tuple[str, int]]:
     """Return the pairs of key ID and revision number that are marked."""
-    names = {paths.retired_revision(key_id, number): (key_id, number) for key_id, number in revisions}
-    if not names:
+    pairs_by_path = {paths.retired_revision(key_id, number): (key_id, number) for key_id, number in revisions}
+    if not pairs_by_path:
         return set()
     try:
-        # Read, and not only looked up, so that letters carry the marks.
-        return {names[path] for path in vault.read(names)}
-    except VaultForbidden:  # the policies of the first release do not cover the marks
+        # The markers are read, not only tested for existence, so that letters to agents include them.
+        markers = vault.read(pairs_by_path)
+    except VaultForbidden:  # the policies of the first release do not cover the markers
         return set()
+    return {pairs_by_path[path] for path in markers}
 
 
 def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, frozenset[int]]:
     """Return the numbers of the retired revisions, by the IDs of the keys that have any."""
+    # Only a key that has been sealed more than once can have a retired revision.
     candidates = {}
     for key_id, revisions in valid.items():
-        for revision in revisions if len(revisions) > 1 else ():
+        if len(revisions) <= 1:
+            continue
+        for revision in revisions:
             if any(other.sealed_key != revision.sealed_key for other in revisions):
                 candidates[key_id, revision.number] = revision
+
     marked = [candidates[pair] for pair in find_marked(vault, candidates)]
     stored = _find_stored_shares(vault, marked)
     retired: dict[str, frozenset[int]] = {}
@@ -61,19 +66,26 @@ def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, froze
 
 def list_shares(revisions: Iterable[Record]) -> set[str]:
     """Return the paths of all shares that these revisions name, without the post-quantum layer."""
-    groups = (group for revision in revisions for group in revision.groups)
-    return {paths.share(agent.agent_id, agent.share) for group in groups for agent in group.agents}
+    share_paths = set()
+    for revision in revisions:
+        for group in revision.groups:
+            for agent in group.agents:
+                share_paths.add(paths.share(agent.agent_id, agent.share))
+    return share_paths
 
 
 def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[str]:
+    if not revisions:
+        return frozenset()
     try:
-        return stored_shares.find(vault, list_shares(revisions)) if revisions else frozenset()
+        return stored_shares.find(vault, list_shares(revisions))
     except VaultForbidden:  # an agent sees only their own shares, and carries out no decision
         return frozenset()
 
 
 def _has_enough_shares(revision: Record, stored: frozenset[str]) -> bool:
     for group in revision.groups:
-        if sum(paths.share(agent.agent_id, agent.share) in stored for agent in group.agents) >= group.threshold:
+        share_count = sum(paths.share(agent.agent_id, agent.share) in stored for agent in group.agents)
+        if share_count >= group.threshold:
             return True
     return False

@@ -24,7 +24,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 VERSION = "keyops-signing-key/1"
-_FIELDS = ("key_id", "usage", "algorithm", "host", "place", "created", "public_key", "proof")
+_FIELDS = {
+    "key_id": str,
+    "usage": str,
+    "algorithm": str,
+    "host": str,
+    "place": str,
+    "created": str,
+    "public_key": str,
+    "proof": str,
+}
 SIGNING_USAGES = ("signature", "certificate_signing", "authentication")
 
 
@@ -50,7 +59,8 @@ def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
         PossessionNotProven: when the key itself did not make an entry's proof; nothing was registered.
     """
     objects = {paths.signing_key(entry.key_id): _dump(entry) for entry in entries}
-    return frozenset(path.split("/")[1] for path in vault.create(objects))
+    created_paths = vault.create(objects)
+    return frozenset(_get_key_id(path) for path in created_paths)
 
 
 def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) -> None:
@@ -58,24 +68,27 @@ def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) 
     if not entries:
         return
     event_log.require_open(vault)
-    created = register(vault, entries)
-    usages = sorted((entry.key_id, entry.usage) for entry in entries if entry.key_id in created)
+    new_key_ids = register(vault, entries)
+    usages = sorted((entry.key_id, entry.usage) for entry in entries if entry.key_id in new_key_ids)
     if usages:
         log.write("register", "success", usages, new_keys=True)
 
 
 def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     """Those of ``key_ids`` that were made to sign."""
-    return frozenset(path.split("/")[1] for path in vault.exists(paths.signing_key(key_id) for key_id in key_ids))
+    existing_paths = vault.exists(paths.signing_key(key_id) for key_id in key_ids)
+    return frozenset(_get_key_id(path) for path in existing_paths)
 
 
 def usages_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
     """Of those of ``key_ids`` that were made to sign, the usage; None where the entry lacks the key's own proof."""
-    entries = _read_entries(vault, key_ids)
-    return {
-        key_id: str(canonical.loads(content)["usage"]) if _is_proven(key_id, content) else None
-        for key_id, content in entries.items()
-    }
+    usages: dict[str, str | None] = {}
+    for key_id, content in _read_entries(vault, key_ids).items():
+        if _is_proven(key_id, content):
+            usages[key_id] = str(canonical.loads(content)["usage"])
+        else:
+            usages[key_id] = None
+    return usages
 
 
 def find_proven(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
@@ -86,28 +99,34 @@ def find_proven(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 
 def hosts_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Of those of ``key_ids`` whose entry holds the key's own proof, the host that registered it."""
-    entries = _read_entries(vault, key_ids)
-    return {
-        key_id: str(canonical.loads(content)["host"])
-        for key_id, content in entries.items()
-        if _is_proven(key_id, content)
-    }
+    hosts = {}
+    for key_id, content in _read_entries(vault, key_ids).items():
+        if _is_proven(key_id, content):
+            hosts[key_id] = str(canonical.loads(content)["host"])
+    return hosts
 
 
 def find_place(vault: Vault, key_id: str) -> str:
     """Where a key was when it was registered; empty if no entry holds its own proof."""
     entries = _read_entries(vault, [key_id])
-    return str(canonical.loads(entries[key_id])["place"]) if entries and _is_proven(key_id, entries[key_id]) else ""
+    if not entries or not _is_proven(key_id, entries[key_id]):
+        return ""
+    return str(canonical.loads(entries[key_id])["place"])
 
 
 def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:
-    return {path.split("/")[1]: content for path, content in vault.read(map(paths.signing_key, key_ids)).items()}
+    objects = vault.read(paths.signing_key(key_id) for key_id in key_ids)
+    return {_get_key_id(path): content for path, content in objects.items()}
+
+
+def _get_key_id(entry_path: str) -> str:
+    return entry_path.split("/")[1]
 
 
 def _is_proven(key_id: str, content: bytes) -> bool:
     try:
-        value = canonical.load_object(content, VERSION, dict.fromkeys(_FIELDS, str))
-        signing_proof.verify(canonical.decode(value["proof"]), canonical.decode(value["public_key"]), key_id)
+        entry = canonical.load_object(content, VERSION, _FIELDS)
+        signing_proof.verify(canonical.decode(entry["proof"]), canonical.decode(entry["public_key"]), key_id)
     except (FormatError, PossessionNotProven):
         return False
     return True
@@ -119,5 +138,8 @@ def _dump(entry: SigningKey) -> bytes:
     if entry.usage not in SIGNING_USAGES:
         raise FormatError(f"the signing register accepts only signing usages, not {entry.usage}")
     signing_proof.verify(entry.proof, entry.public_key, entry.key_id)
-    encoded = {name: canonical.encode(getattr(entry, name)) for name in ("public_key", "proof")}
-    return canonical.dumps({"format": VERSION, **asdict(entry), **encoded})
+
+    members = {"format": VERSION, **asdict(entry)}
+    members["public_key"] = canonical.encode(entry.public_key)
+    members["proof"] = canonical.encode(entry.proof)
+    return canonical.dumps(members)

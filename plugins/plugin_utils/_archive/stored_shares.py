@@ -22,75 +22,85 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
+if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 
 _PLAIN = "shares/"
 _LAYERED = "layered/"
 
 
-def find(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:
+def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Those of the paths that exist; of a share, with or without the layer."""
-    names = set(wanted)
-    existing = vault.exists(names)
-    return existing | find_layered(vault, names - existing)
+    unique_paths = set(object_paths)
+    existing = vault.exists(unique_paths)
+    return existing | find_layered(vault, unique_paths - existing)
 
 
-def find_layered(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:
+def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Those of the paths whose shares exist with the layer."""
-    layered = _list_layered(wanted)
+    plain_by_layered = _list_layered(object_paths)
     try:
-        return frozenset(layered[path] for path in vault.exists(layered))
+        existing = vault.exists(plain_by_layered)
     except VaultForbidden:
-        return frozenset()  # a server whose policies are of an earlier release has no layers
+        return frozenset()  # a server with the policies of an earlier release has no post-quantum layers
+    return frozenset(plain_by_layered[path] for path in existing)
 
 
-def read(vault: Vault, wanted: Iterable[str]) -> dict[str, bytes]:
+def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
     """The contents of those of the paths that exist. A share that exists only with the layer is returned with it."""
-    names = set(wanted)
-    contents = vault.read(names)
-    layered = _list_layered(names - contents.keys())
+    unique_paths = set(object_paths)
+    contents = dict(vault.read(unique_paths))
+    plain_by_layered = _list_layered(unique_paths - contents.keys())
     try:
-        return {**contents, **{layered[path]: content for path, content in vault.read(layered).items()}}
+        layered_contents = vault.read(plain_by_layered)
     except VaultForbidden:
         return contents
 
+    for path, content in layered_contents.items():
+        contents[plain_by_layered[path]] = content
+    return contents
 
-def list_names(parts: Iterable[str]) -> frozenset[str]:
+
+def list_names(object_paths: Iterable[str]) -> frozenset[str]:
     """The paths, and of each share the one that it has with the layer."""
-    parts = frozenset(parts)
-    return parts | _list_layered(parts).keys()
+    unique_paths = frozenset(object_paths)
+    return unique_paths | _list_layered(unique_paths).keys()
 
 
-def has_layers(vault: Vault, parts: Iterable[str]) -> bool:
+def has_layers(vault: Vault, object_paths: Iterable[str]) -> bool:
     """Whether one of these shares has the layer."""
-    return bool(find_layered(vault, parts))
+    return bool(find_layered(vault, object_paths))
 
 
-def find_without_layer(vault: Vault, wanted: Iterable[str]) -> frozenset[str]:
+def find_without_layer(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Those of these shares that are not in the vault with the layer."""
-    layered = _list_layered(wanted)
-    return frozenset(layered[path] for path in layered.keys() - vault.exists(layered))
+    plain_by_layered = _list_layered(object_paths)
+    missing = plain_by_layered.keys() - vault.exists(plain_by_layered)
+    return frozenset(plain_by_layered[path] for path in missing)
 
 
-def find_twins(vault: Vault, parts: Iterable[str]) -> frozenset[str]:
+def find_twins(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Those of these shares that are in the vault both without the layer and with it."""
-    shares = frozenset(_list_layered(parts).values())
-    return vault.exists(shares - find_without_layer(vault, shares))
+    share_paths = frozenset(_list_layered(object_paths).values())
+    with_layer = share_paths - find_without_layer(vault, share_paths)
+    return vault.exists(with_layer)
 
 
 def name_plainly(path: str) -> str:
     """The path that a record stands for, of a share with the layer; others as they are."""
-    return _PLAIN + path[len(_LAYERED) :] if path.startswith(_LAYERED) else path
+    if path.startswith(_LAYERED):
+        return _PLAIN + path.removeprefix(_LAYERED)
+    return path
 
 
-def _list_layered(names: Iterable[str]) -> dict[str, str]:
+def _list_layered(object_paths: Iterable[str]) -> dict[str, str]:
     """The path of each share with the layer, and the one without."""
-    return {_LAYERED + name[len(_PLAIN) :]: name for name in names if name.startswith(_PLAIN)}
+    return {_LAYERED + path.removeprefix(_PLAIN): path for path in object_paths if path.startswith(_PLAIN)}
 
 
 def read_recipients(
@@ -109,10 +119,10 @@ def read_recipients(
         RecoveryGroupError: a certificate does not fit, or two agents have the same.
     """
     recipients: dict[str, KemRecipient] = {}
-    for option, group in zip(options, groups):
-        holders: dict[bytes, str] = {}
-        for given, agent in zip(option["agents"], group.agents):
-            certificate = given.get("post_quantum_certificate")
+    for group_option, group in zip(options, groups):
+        names_by_public_key: dict[bytes, str] = {}
+        for agent_option, agent in zip(group_option["agents"], group.agents):
+            certificate = agent_option.get("post_quantum_certificate")
             if not certificate:
                 continue
             where = f"recovery_groups: group {group.name!r}, agent {agent.name!r}: post_quantum_certificate"
@@ -120,22 +130,24 @@ def read_recipients(
                 recipient = read_recipient(certificate, where, now, agent.signing_certificate)
             except OptionError as error:
                 raise RecoveryGroupError(str(error)) from error
-            if holders.setdefault(recipient.public_key, agent.name) != agent.name:
-                raise RecoveryGroupError(f"{where}: agent {holders[recipient.public_key]!r} has the same key")
+
+            first_name = names_by_public_key.setdefault(recipient.public_key, agent.name)
+            if first_name != agent.name:
+                raise RecoveryGroupError(f"{where}: agent {first_name!r} has the same key")
             recipients[agent.agent_id] = recipient
     return _require_library(recipients)
 
 
 def _require_library(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[str]]:
-    if recipients:
-        # Not at the top: see above.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    if not recipients:
+        return recipients, []
+    # Imported here, because the post-quantum modules take about 30 ms to load.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
-        try:
-            post_quantum_keys.import_library()
-        except MissingLibrary as error:
-            shares = f"the shares of {len(recipients)} agent(s)"
-            return {}, [f"{shares} are stored without their post-quantum layer: {error}"]
+    try:
+        post_quantum_keys.import_library()
+    except MissingLibrary as error:
+        return {}, [f"the shares of {len(recipients)} agent(s) are stored without their post-quantum layer: {error}"]
     return recipients, []
 
 
@@ -147,11 +159,11 @@ def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> 
     # Not at the top: see above.
     from cryptography import x509
 
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, public_keys
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 
-    read = x509.load_der_x509_certificate(certificate)
-    own = public_keys.load_of_certificate(signing_certificate)
-    if read.issuer == read.subject and not certificate_signature.is_signed_by(read, own):
+    parsed = x509.load_der_x509_certificate(certificate)
+    signing_key = public_keys.load_of_certificate(signing_certificate)
+    if parsed.issuer == parsed.subject and not certificate_signature.is_signed_by(parsed, signing_key):
         raise OptionError(
             f"{where}: it is not signed by this agent's signing key, so it belongs to another agent or predates that "
             "key. Specify the agent's own certificate; if this is it, the agent must move post-quantum.pem away and "
@@ -170,7 +182,7 @@ def read_recipient(
     Raises:
         OptionError: it is none, or does not fit.
     """
-    # Not at the top: see above.
+    # Imported here, because the post-quantum modules take about 30 ms to load.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
     certificate = post_quantum_layer.read_certificate(text, where, now)
@@ -183,14 +195,15 @@ def add_layers(objects: Mapping[str, bytes], recipients: Mapping[str, KemRecipie
     """The objects, with the layer around the shares of these agents."""
     if not recipients:
         return dict(objects)
-    # Not at the top: see above.
+    # Imported here, because the post-quantum modules take about 30 ms to load.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
     layered: dict[str, bytes] = {}
     for path, content in objects.items():
-        folder, *names = path.split("/")
-        if f"{folder}/" == _PLAIN and names[0] in recipients:
-            layered[paths.layered_share(*names)] = post_quantum_layer.add_layer(content, recipients[names[0]])
+        segments = path.split("/")[1:]  # of a share, the agent ID and the digest
+        if path.startswith(_PLAIN) and segments[0] in recipients:
+            recipient = recipients[segments[0]]
+            layered[paths.layered_share(*segments)] = post_quantum_layer.add_layer(content, recipient)
         else:
             layered[path] = content
     return layered

@@ -68,34 +68,44 @@ class VaultGuard:
         """
         expected = places.find_expected(vault, self._host)
         self._unchecked_vault = vault
-        self._archives = _sample_archives(vault, list(expected.values())[-1:])
+        sampled_key_ids = list(expected.values())[-1:]
+        self._archives = _sample_archives(vault, sampled_key_ids)
         return expected
 
-    def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
+    def call(
+        self, step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
+    ) -> AnyHostReply:
         """Run a step on the host.
 
         Raises:
             WrongVault: this is the first call, and the vault does not match. The host was not changed.
         """
         vault = self._unchecked_vault
-        if vault is not None:
-            question = MatchRequest(archives=self._archives, wrapped=WrappedStep(step=step, relay=relay))
-            reply = self._call(MATCH_VAULT.name, question, predicting, **changed)
-            heads = _read_heads(reply)
-            if heads:
-                self._require_match(vault, heads)
+        if vault is None:
+            return self._call(step, relay, predicting, **option_overrides)
+
+        request = MatchRequest(archives=self._archives, wrapped=WrappedStep(step=step, relay=relay))
+        reply = self._call(MATCH_VAULT.name, request, predicting, **option_overrides)
+        heads = _read_heads(reply)
+        if not heads:  # the host has run the wrapped step
             self._unchecked_vault = None
-            if not heads:
-                return reply
-        return self._call(step, relay, predicting, **changed)
+            return reply
+
+        self._require_match(vault, heads)
+        self._unchecked_vault = None
+        return self._call(step, relay, predicting, **option_overrides)
 
     def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
         if isinstance(vault, EmptyVault):
-            raise self._explain_mismatch(f"there is no vault at {vault.place.partition(' ')[2]}")
-        # One of the two ends almost always matches, which saves reading the others from a server.
-        for candidates in ({heads[0], heads[-1]}, set(heads)):
+            _backend, _space, address = vault.place.partition(" ")
+            raise self._explain_mismatch(f"there is no vault at {address}")
+
+        # The oldest or the newest event almost always matches, which saves reading the others from a server.
+        oldest_and_newest = {heads[0], heads[-1]}
+        for candidates in (oldest_and_newest, set(heads)):
             if len(event_log.find_lost(vault, candidates)) < len(candidates):
                 return
+
         if known_heads.list_warnings(vault):
             raise self._explain_rollback(vault)
         if not acceptances.is_recorded(vault):
@@ -119,16 +129,16 @@ class VaultGuard:
 
 def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
     """Return a warning if the log lacks some of the events that the receipts of a task's keys name."""
-    # The host must not make the controller read arbitrary objects, or very many.
-    known = [
-        Head(number, digest)
-        for number, digest in heads[: _vault_match.MOST_HEADS]
-        if isinstance(number, int) and 0 < number < _EVENT_LIMIT
-    ]
-    lost = event_log.find_lost(vault, known)
+    # The host must not cause the controller to read arbitrary objects, or very many.
+    plausible_heads = []
+    for number, digest in heads[: _vault_match.MOST_HEADS]:
+        if isinstance(number, int) and 0 < number < _EVENT_LIMIT:
+            plausible_heads.append(Head(number, digest))
+
+    lost = event_log.find_lost(vault, plausible_heads)
     if not lost:
         return []
-    more = f" and {len(lost) - 1} more" if lost[1:] else ""
+    more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
     return [
         f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
         "vault has lost or rewritten part of its log, or the keys were archived in a different vault. Check it with "
@@ -141,7 +151,8 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
     archives: dict[str, list[str]] = {}
     for key_id in key_ids:
         archives[key_id] = []
-        for content in vault.read_ahead(vault.list(f"records/{key_id}/", limit=_REVISIONS)).values():
+        record_paths = vault.list(f"records/{key_id}/", limit=_REVISIONS)
+        for content in vault.read_ahead(record_paths).values():
             with contextlib.suppress(FormatError):  # the task reports objects that are not records
                 archives[key_id].append(record.parse(content).sealed_key)
     return archives

@@ -74,7 +74,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 
-if TYPE_CHECKING:  # most archives have no layer, and load nothing of it
+if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 
 #: Keys in one call of the module. Each call looks at the keys' folders anew, and costs some 0.4 s by itself; about 7 kB
@@ -94,55 +94,69 @@ def run(
         owners: by key ID, instead of the option ``key_owner``; for key_import, which reports refusals itself.
     """
     params = task.params
-    refuse_blanks([params["key_owner"]], "key_owner")  # keys that have such an owner can still be asked for
+    refuse_blanks([params["key_owner"]], "key_owner")  # keys already archived for such an owner can still be requested
     record_absent_agents(task)
-    groups, recipients, without_layer = read_groups(params)
+    groups, recipients, layer_warnings = read_groups(params)
     host_states.require_in_service(task.vault, task.host)
-    expected = lost_keys.find_belonging(task.vault, task.host, [item["key"] for item in params["keys"]], task.expected)
+    locations = [item["key"] for item in params["keys"]]
+    expected = lost_keys.find_belonging(task.vault, task.host, locations, task.expected)
+
     with task.log.refusals_recorded("archive", []):
         if not owners:  # an import declares no usages
-            _check_policy(task, [item["usage"] for item in params["keys"]], groups, without_layer)
-        reply = facts or task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.named)))  # 1
+            _check_policy(task, [item["usage"] for item in params["keys"]], groups, layer_warnings)
+        reply = facts
+        if reply is None:
+            reply = task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.named)))  # 1
         check_not_an_agents(reply.results, groups)
         usages = [row["usage"] for row in reply.results if not row.get("refusal")]
-        advice = _check_policy(task, usages, groups, without_layer)
+        policy_warnings = _check_policy(task, usages, groups, layer_warnings)
+
+    listed_count = len(reply.results)
     task, rows = _add_predecessors(task, reply)
-    check_not_an_agents(rows[len(reply.results) :], groups)
-    known = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
-    record_absent_agents(task, known.list_latest())
-    warnings = [
-        *reply.warnings,
-        *without_layer,
-        *vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", [])),
-        *advice,
-    ]
+    check_not_an_agents(rows[listed_count:], groups)
 
-    certificates = {key_id: _decode(texts) for key_id, texts in reply.relay["certificates"].items()}
-    unconfirmed = new_agents.read_unconfirmed(task.vault, groups, known)
+    vault_facts = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
+    record_absent_agents(task, vault_facts.list_latest())
+    log_warnings = vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", []))
+    warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings]
+
+    certificates = {key_id: _decode(encoded) for key_id, encoded in reply.relay["certificates"].items()}
+    unconfirmed = new_agents.read_unconfirmed(task.vault, groups, vault_facts)
     warnings += unconfirmed.warnings
-    terms = Terms(params["key_owner"], groups, _make_policy_check(task), task.host, unconfirmed.declined)
-    decisions = decide(rows, certificates, known, terms, owners)
-    warnings += [problem.warning for problem in list_unsound(decisions, known)]
+    spec = Terms(params["key_owner"], groups, _make_policy_check(task), task.host, unconfirmed.declined)
+    decisions = decide(rows, certificates, vault_facts, spec, owners)
+    warnings += [problem.warning for problem in list_unsound(decisions, vault_facts)]
 
-    refused = [decision for decision in decisions[: len(reply.results)] if decision.state == "refused"]
-    warnings += _record_refusals(task, decisions, len(reply.results), known, _note(warnings))
-    if refused:
-        if params["on_refusal"] == "fail":
-            return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
-        warnings += [] if owners else [archive_results.describe_skipped(refused)]
-    wanted = to_seal(decisions)
-    if wanted:
+    refusal_warnings = _record_refusals(task, decisions, listed_count, vault_facts, _note(warnings))
+    warnings += refusal_warnings
+    refused = _list_refused(decisions[:listed_count])
+    if refused and params["on_refusal"] == "fail":
+        return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
+    if refused and not owners:
+        warnings.append(archive_results.describe_skipped(refused))
+
+    pending = to_seal(decisions)
+    if pending:
         event_log.require_open(task.vault)
     written: dict[str, Record] = {}
     if not task.check_mode:
-        written = _store(task, groups, recipients, wanted, _note(warnings), reply.relay.get("opened", []))
-        belonging = {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)}
-        warnings += lost_keys.note(task.vault, task.host, belonging, expected)  # 7
+        written = _store(task, groups, recipients, pending, _note(warnings), reply.relay.get("opened", []))
+        key_ids_by_location = {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)}
+        location_warnings = lost_keys.note(task.vault, task.host, key_ids_by_location, expected)  # 7
+        warnings += location_warnings
+
     result: TaskResult = {**archive_results.make_result(decisions, written), "warnings": warnings}
-    lost = expected.including(lost_keys.read_receipted(reply)).find_lost(result["results"])
-    with task.log.refusals_recorded("archive", sorted(set(lost.values()))):  # 8
-        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
+    _require_no_lost_keys(task, expected.including(lost_keys.read_receipted(reply)), result)  # 8
     return result
+
+
+def _require_no_lost_keys(
+    task: ControllerTask[protocol.Options], expected: lost_keys.Belonging, result: TaskResult
+) -> None:
+    """Log a refusal and raise HostFailed if the result reports that an expected archived key is missing."""
+    lost = expected.find_lost(result["results"])
+    with task.log.refusals_recorded("archive", sorted(set(lost.values()))):
+        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
 
 
 def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: Iterable[Record] = ()) -> None:
@@ -157,9 +171,10 @@ def _add_predecessors(
     """Return the task and the host's rows, both extended by the old keys that the host has found."""
     items = list(task.params["keys"])
     rows = list(reply.results)
-    for old in reply.relay.get("predecessors", ()):
-        items.append(rotated_keys.make_item(task.params["keys"][old["index"]], old["row"]["key"], old["certificate"]))
-        rows.append(old["row"])
+    for predecessor in reply.relay.get("predecessors", ()):
+        current_item = task.params["keys"][predecessor["index"]]
+        items.append(rotated_keys.make_item(current_item, predecessor["row"]["key"], predecessor["certificate"]))
+        rows.append(predecessor["row"])
     return replace(task, params={**task.params, "keys": items}), rows
 
 
@@ -167,15 +182,19 @@ def _store(
     task: ControllerTask[protocol.Options],
     groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
-    wanted: list[Decision],
-    note: str,
-    opened: list[str],
+    decisions: list[Decision],
+    event_detail: str,
+    evaluated_files: list[str],
 ) -> dict[str, Record]:
     """The new records by key ID: of the keys with a new certificate, and of the new keys."""
-    written = _add_certificates(task, [item for item in wanted if item.revision], note)
-    new = [item for item in wanted if not item.revision]
-    for start in range(0, len(new), CHUNK):
-        written.update(_store_keys(task, groups, recipients, new[start : start + CHUNK], note, opened))
+    with_new_certificates = [decision for decision in decisions if decision.revision]
+    written = _add_certificates(task, with_new_certificates, event_detail)
+
+    unsealed = [decision for decision in decisions if not decision.revision]
+    for start in range(0, len(unsealed), CHUNK):
+        batch = unsealed[start : start + CHUNK]
+        batch_records = _store_keys(task, groups, recipients, batch, event_detail, evaluated_files)
+        written.update(batch_records)
     return written
 
 
@@ -183,9 +202,9 @@ def _store_keys(
     task: ControllerTask[protocol.Options],
     groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
-    chunk: list[Decision],
-    note: str,
-    opened: list[str],
+    batch: list[Decision],
+    event_detail: str,
+    evaluated_files: list[str],
 ) -> dict[str, Record]:
     """The new records by key ID.
 
@@ -193,42 +212,59 @@ def _store_keys(
         recipients: by agent ID, for whose shares there is a post-quantum layer.
         opened: the PKCS#12 files whose certificates the host has judged in step 1, for all keys.
     """
-    expected = {}
     challenges = {}
-    for item in chunk:
-        public_key = canonical.decode(item.facts["public_key"])
-        challenges[item.key_id], expected[item.key_id] = possession.make_challenge(public_key, item.key_id)
-    with task.log.refusals_recorded("archive", [item.key_id for item in chunk]):
-        items = [task.params["keys"][item.index] for item in chunk]
-        reply = task.call(protocol.SEAL, protocol.SealRequest(challenges=challenges, opened=opened), keys=items)  # 3
-        owners = {item.key_id: item.key_owner for item in chunk}
-        sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected, owners, groups)
-    objects = {path: content for key in sealed.values() for path, content in new_archives.objects_of(key).items()}
+    expected_answers = {}
+    owners = {}
+    for decision in batch:
+        public_key = canonical.decode(decision.facts["public_key"])
+        challenge, answer = possession.make_challenge(public_key, decision.key_id)
+        challenges[decision.key_id] = challenge
+        expected_answers[decision.key_id] = answer
+        owners[decision.key_id] = decision.key_owner
+
+    with task.log.refusals_recorded("archive", [decision.key_id for decision in batch]):
+        items = [task.params["keys"][decision.index] for decision in batch]
+        request = protocol.SealRequest(challenges=challenges, opened=evaluated_files)
+        reply = task.call(protocol.SEAL, request, keys=items)  # 3
+        sealed = new_archives.read_sealed_keys(reply.relay["sealed"], expected_answers, owners, groups)
+
+    objects = {}
+    for sealed_key in sealed.values():
+        objects.update(new_archives.objects_of(sealed_key))
     task.vault.create(stored_shares.add_layers(objects, recipients))  # 4
-    written, head = _add_records(task, new_archives.make_records(task.host, items, chunk, sealed), note)
-    receipts = [new_archives.make_receipt(written[item.key_id], head, item.row) for item in chunk]
+    new_records = new_archives.make_records(task.host, items, batch, sealed)
+    written, head = _add_records(task, new_records, event_detail)
+
+    receipts = [new_archives.make_receipt(written[decision.key_id], head, decision.row) for decision in batch]
     task.call(protocol.RECEIPT, protocol.ReceiptRequest(receipts=receipts))  # 6
     return written
 
 
 def _add_certificates(
-    task: ControllerTask[protocol.Options], decisions: list[Decision], note: str
+    task: ControllerTask[protocol.Options], decisions: list[Decision], event_detail: str
 ) -> dict[str, Record]:
     """New revisions that name the same sealed keys and shares; so the host's receipts stay valid."""
     if not decisions:
         return {}
-    new = [new_archives.add_certificates(task.params["keys"][item.index], item) for item in decisions]
-    return _add_records(task, new, note)[0]
+    new_records = []
+    for decision in decisions:
+        item = task.params["keys"][decision.index]
+        new_records.append(new_archives.add_certificates(item, decision))
+    written, _head = _add_records(task, new_records, event_detail)
+    return written
 
 
 def _add_records(
-    task: ControllerTask[protocol.Options], new: list[Record], note: str
+    task: ControllerTask[protocol.Options], new_records: list[Record], event_detail: str
 ) -> tuple[dict[str, Record], Head]:
-    written = records.add_many(task.vault, new)
-    if conflicts := signing_register.find_registered(task.vault, written):  # 5
+    written = records.add_many(task.vault, new_records)
+    conflicts = signing_register.find_registered(task.vault, written)  # 5
+    if conflicts:
         freezes.raise_alarm(task.vault, task.log, sorted(conflicts))
+
     archived = [(key_id, f"record {revision.number}") for key_id, revision in written.items()]
-    return written, task.log.write("archive", "success", archived, note, new_keys=True)
+    head = task.log.write("archive", "success", archived, event_detail, new_keys=True)
+    return written, head
 
 
 def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
@@ -241,11 +277,12 @@ def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...]
     groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], now)
     options = params["recovery_groups"] or []
     require_quorum(options)
-    return groups, *stored_shares.read_recipients(options, groups, now)
+    recipients, warnings = stored_shares.read_recipients(options, groups, now)
+    return groups, recipients, warnings
 
 
-def _decode(texts: Sequence[str]) -> tuple[bytes, ...]:
-    return tuple(sorted(canonical.decode(text) for text in texts))
+def _decode(encoded_certificates: Sequence[str]) -> tuple[bytes, ...]:
+    return tuple(sorted(canonical.decode(encoded) for encoded in encoded_certificates))
 
 
 def _belongs(decision: Decision) -> bool:
@@ -260,7 +297,7 @@ def _make_policy_check(
     """The refusal of the task's policy for a usage; None without a policy."""
     if task.policy is None:
         return None
-    # Here, so that a play without a policy loads none of it.
+    # Imported here, which saves a play without a policy about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
     return policy_enforcement.make_archive_check(task.policy)
@@ -270,31 +307,33 @@ def _check_policy(
     task: ControllerTask[protocol.Options],
     usages: list[str | None],
     groups: tuple[RecoveryGroup, ...],
-    without_layer: list[str],
+    layer_warnings: list[str],
 ) -> list[str]:
     """Warnings of the policy about the recovery groups; raises PolicyRefused. A usage is None if it is unknown."""
     if task.policy is None:
         return []
-    # Here, so that a play without a policy loads none of it.
+    # Imported here, which saves a play without a policy about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
     options = task.params["recovery_groups"] or []
-    return policy_enforcement.check_groups(task.policy, options, usages, groups, without_layer)
+    return policy_enforcement.check_groups(task.policy, options, usages, groups, layer_warnings)
 
 
 def check_not_an_agents(rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError for an agent's own key: the agent, or a lost key, would be needed to open it again."""
-    for group, agent in [(every, member) for every in groups for member in every.agents]:
-        kinds = {agent.agent_id: "encryption", agent.signer_id: "signing"}
-        if agent.wrapping_certificate:
-            kinds[key_id_of_certificate(agent.wrapping_certificate)] = "wrapping"
-        for row in rows:
-            if row["key_id"] in kinds:
-                raise RecoveryGroupError(
-                    f"keys: {row['key']} is the {kinds[row['key_id']]} key of the agent {agent.name!r} in the "
-                    f"recovery group {group.name!r}, and an agent's own key is never archived to their group. Remove "
-                    "it from keys, or archive it to a group without this agent."
-                )
+    for group in groups:
+        for agent in group.agents:
+            purposes = {agent.agent_id: "encryption", agent.signer_id: "signing"}
+            if agent.wrapping_certificate:
+                purposes[key_id_of_certificate(agent.wrapping_certificate)] = "wrapping"
+
+            for row in rows:
+                if row["key_id"] in purposes:
+                    raise RecoveryGroupError(
+                        f"keys: {row['key']} is the {purposes[row['key_id']]} key of the agent {agent.name!r} in the "
+                        f"recovery group {group.name!r}, and an agent's own key is never archived to their group. "
+                        "Remove it from keys, or archive it to a group without this agent."
+                    )
 
 
 def _note(warnings: list[str]) -> str:
@@ -304,21 +343,33 @@ def _note(warnings: list[str]) -> str:
     return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
 
 
+def _list_refused(decisions: Iterable[Decision]) -> list[Decision]:
+    return [decision for decision in decisions if decision.state == "refused"]
+
+
 def _record_refusals(
-    task: ControllerTask[protocol.Options], decisions: Sequence[Decision], listed: int, known: KeysInVault, note: str
+    task: ControllerTask[protocol.Options],
+    decisions: Sequence[Decision],
+    listed_count: int,
+    vault_facts: KeysInVault,
+    event_detail: str,
 ) -> list[str]:
     """Record the refusals in the vault, and return warnings. Decisions after the first ``listed`` are of old keys."""
-    refused = [decision for decision in decisions[:listed] if decision.state == "refused"]
-    refused_old = [decision for decision in decisions[listed:] if decision.state == "refused"]
+    refused = _list_refused(decisions[:listed_count])
+    refused_old = _list_refused(decisions[listed_count:])
     warnings = [archive_results.describe_refused_predecessor(decision) for decision in refused_old]
     if task.check_mode:
         return warnings
+
     # An old key stays for years, and its refusal would fill the log.
-    alarmed_old = [decision for decision in refused_old if decision.is_alarm]
-    refusal_records.report(task.vault, task.log, [*refused, *alarmed_old], note)
-    if signing := list_to_register(decisions, known):
-        items = [task.params["keys"][decision.index] for decision in signing]
-        request = protocol.ProveRequest(key_ids=[decision.key_id for decision in signing])
-        reply = task.call(protocol.PROVE, request, keys=items)
-        warnings += refusal_records.register(task.vault, task.log, signing, reply.relay["proofs"])
-    return warnings
+    old_with_alarm = [decision for decision in refused_old if decision.is_alarm]
+    refusal_records.report(task.vault, task.log, refused + old_with_alarm, event_detail)
+
+    signing_keys = list_to_register(decisions, vault_facts)
+    if not signing_keys:
+        return warnings
+    items = [task.params["keys"][decision.index] for decision in signing_keys]
+    request = protocol.ProveRequest(key_ids=[decision.key_id for decision in signing_keys])
+    reply = task.call(protocol.PROVE, request, keys=items)
+    proof_warnings = refusal_records.register(task.vault, task.log, signing_keys, reply.relay["proofs"])
+    return warnings + proof_warnings

@@ -43,17 +43,26 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     after = task.params["after"]
     if limit is not None and limit < 1:
         raise OptionError("limit: must be 1 or more")
-    request = _request(task)
-    wanted = list(request.key_ids) if request else _choose_wanted(task)
-    for option, key_ids in (("keys", wanted or ()), ("after", [after] if after else ())):
-        for key_id in key_ids:
-            check_id(key_id, option)
-    listed = records.list_objects(task.vault, after) if wanted is None else _list_named(task.vault, wanted)
-    rows = (row for row in _make_rows(task.vault, listed) if owner is None or owner in _list_owners(row))
-    results: list[protocol.Row] = [
-        {**row, "requested_place": _find_place(request, row["key_id"])} for row in islice(rows, limit)
-    ]
-    return {"changed": False, "results": results, "complete": limit is None or next(rows, None) is None}
+
+    recovery_request = _request(task)
+    key_ids = list(recovery_request.key_ids) if recovery_request else _choose_wanted(task)
+    for key_id in key_ids or ():
+        check_id(key_id, "keys")
+    if after:
+        check_id(after, "after")
+
+    listing = records.list_objects(task.vault, after) if key_ids is None else _list_named(task.vault, key_ids)
+    rows = _make_rows(task.vault, listing)
+    if owner is not None:
+        rows = (row for row in rows if owner in _list_owners(row))
+
+    results: list[protocol.Row] = []
+    for row in islice(rows, limit):
+        results.append({**row, "requested_place": _find_place(recovery_request, row["key_id"])})
+    is_complete = True
+    if limit is not None:
+        is_complete = next(rows, None) is None
+    return {"changed": False, "results": results, "complete": is_complete}
 
 
 def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:
@@ -63,7 +72,9 @@ def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:
 
 def _choose_wanted(task: ControllerTask[protocol.Options]) -> list[str] | None:
     """The key IDs that are asked for, or None for all."""
-    return None if task.params["keys"] is None else [item["key_id"] for item in task.params["keys"]]
+    if task.params["keys"] is None:
+        return None
+    return [item["key_id"] for item in task.params["keys"]]
 
 
 def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
@@ -76,26 +87,31 @@ def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
     return stored_requests.read_verified(task.vault, check_id(request_id, "request_id"))
 
 
-def _find_place(request: RecoveryRequest | None, key_id: str) -> str | None:
-    return request.place_of(key_id) or None if request else None
+def _find_place(recovery_request: RecoveryRequest | None, key_id: str) -> str | None:
+    if recovery_request is None:
+        return None
+    return recovery_request.place_of(key_id) or None
 
 
 def _list_named(vault: Vault, key_ids: Iterable[str]) -> Iterator[_Listed]:
     for key_id in dict.fromkeys(key_ids):
-        yield key_id, list(vault.list(paths.record(key_id, 0)[:-1]))
+        prefix = paths.record(key_id, 0).removesuffix("0")
+        yield key_id, list(vault.list(prefix))
 
 
-def _make_rows(vault: Vault, listed: Iterator[_Listed]) -> Iterator[protocol.ArchiveFacts]:
-    while chunk := dict(islice(listed, _KEYS)):
-        walked = records.walk(vault, chunk)
-        freezes_of = freezes.read_contents(vault, chunk)
-        frozen = freezes.judge_frozen(vault, freezes_of)
-        signing = _find_registered(vault, chunk)
-        doubtful = _find_freeze_problems(vault, freezes_of, walked)
-        for key_id, names in chunk.items():
-            known = None if signing is None else key_id in signing
-            row = _make_row(key_id, walked[key_id], names, frozen.get(key_id), known)
-            row["problems"] += [_describe(problem) for problem in doubtful.get(key_id, ())]
+def _make_rows(vault: Vault, listing: Iterator[_Listed]) -> Iterator[protocol.ArchiveFacts]:
+    while paths_by_key := dict(islice(listing, _KEYS)):
+        revisions_by_key = records.walk(vault, paths_by_key)
+        freezes_by_key = freezes.read_contents(vault, paths_by_key)
+        frozen = freezes.judge_frozen(vault, freezes_by_key)
+        registered = _find_registered(vault, paths_by_key)
+        freeze_problems = _find_freeze_problems(vault, freezes_by_key, revisions_by_key)
+
+        for key_id, record_paths in paths_by_key.items():
+            is_registered = None if registered is None else key_id in registered
+            row = _make_row(key_id, revisions_by_key[key_id], record_paths, frozen.get(key_id), is_registered)
+            for problem in freeze_problems.get(key_id, ()):
+                row["problems"].append(_describe(problem))
             yield row
 
 
@@ -109,61 +125,68 @@ def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | N
 
 def _make_row(
     key_id: str,
-    walked: tuple[records.RevisionOrProblem, ...],
-    names: list[str],
-    freeze: freezes.Frozen | None,
-    signing: bool | None,
+    all_revisions: tuple[RevisionOrProblem, ...],
+    record_paths: list[str],
+    frozen_key: freezes.Frozen | None,
+    is_registered: bool | None,
 ) -> protocol.ArchiveFacts:
-    sound = records.list_valid(walked)
-    problems = [item for item in walked if not isinstance(item, Record)] + records.find_problems_of_names(
-        names, len(walked)
-    )
-    latest = _describe_record(sound[-1]) if sound else _describe_no_record()
-    return {
+    valid = records.list_valid(all_revisions)
+    problems = [revision for revision in all_revisions if not isinstance(revision, Record)]
+    problems.extend(records.find_problems_of_names(record_paths, len(all_revisions)))
+    problems.extend(_find_voiceless(valid))
+
+    certificates = []
+    for certificate in archived_certificates.list_of_key(valid, key_id):
+        certificates.append(archived_certificates.as_pem([certificate]).decode())
+
+    latest = _describe_record(valid[-1]) if valid else _describe_no_record()
+    row: protocol.ArchiveFacts = {
         "key_id": key_id,
-        "archived": bool(sound),
+        "archived": bool(valid),
         **latest,
-        "revisions": [_describe_record(item) for item in sound],
-        "certificates": [
-            archived_certificates.as_pem([certificate]).decode()
-            for certificate in archived_certificates.list_of_key(sound, key_id)
-        ],
-        "frozen": freeze is not None and not freeze.lifted_for,
-        "freeze_reason": freeze.reason if freeze else None,
-        "freeze_id": freeze.freeze_id if freeze else None,
-        "lifted_for": sorted(freeze.lifted_for) if freeze else [],
-        "registered_as_signing": signing,
-        "problems": [_describe(item) for item in [*problems, *_find_voiceless(sound)]],
+        "revisions": [_describe_record(revision) for revision in valid],
+        "certificates": certificates,
+        "frozen": False,
+        "freeze_reason": None,
+        "freeze_id": None,
+        "lifted_for": [],
+        "registered_as_signing": is_registered,
+        "problems": [_describe(problem) for problem in problems],
     }
+    if frozen_key is not None:
+        row["frozen"] = not frozen_key.lifted_for
+        row["freeze_reason"] = frozen_key.reason
+        row["freeze_id"] = frozen_key.freeze_id
+        row["lifted_for"] = sorted(frozen_key.lifted_for)
+    return row
 
 
-def _describe(problem: records.RecordProblem) -> protocol.Problem:
+def _describe(problem: RecordProblem) -> protocol.Problem:
     return {"path": problem.path, "text": problem.text}
 
 
-def _find_voiceless(sound: Iterable[Record]) -> Iterator[records.RecordProblem]:
+def _find_voiceless(valid: Iterable[Record]) -> Iterator[RecordProblem]:
     """The revisions that name agents whose word cannot count."""
-    for revision in sound:
-        if names := revisions.list_voiceless(revision):
-            text = (
-                f"the certificates of {', '.join(map(repr, names))} cannot be read, so these agents do not count "
-                "toward a quorum"
-            )
-            yield records.RecordProblem(paths.record(revision.key_id, revision.number), text)
+    for revision in valid:
+        agent_names = revisions.list_voiceless(revision)
+        if agent_names:
+            quoted_names = ", ".join(repr(name) for name in agent_names)
+            text = f"the certificates of {quoted_names} cannot be read, so these agents do not count toward a quorum"
+            yield RecordProblem(paths.record(revision.key_id, revision.number), text)
 
 
-def _describe_record(item: Record) -> protocol.RevisionFacts:
+def _describe_record(revision: Record) -> protocol.RevisionFacts:
     return {
-        "number": item.number,
-        "key_owner": item.key_owner,
-        "usage": item.usage,
-        "algorithm": item.algorithm,
-        "host": item.host,
-        "place": item.place,
-        "created": item.created,
-        "sealed_key": item.sealed_key,
-        "wrapping": item.wrapping or None,
-        "groups": [_describe_group(group) for group in item.groups],
+        "number": revision.number,
+        "key_owner": revision.key_owner,
+        "usage": revision.usage,
+        "algorithm": revision.algorithm,
+        "host": revision.host,
+        "place": revision.place,
+        "created": revision.created,
+        "sealed_key": revision.sealed_key,
+        "wrapping": revision.wrapping or None,
+        "groups": [_describe_group(group) for group in revision.groups],
     }
 
 
@@ -188,7 +211,9 @@ def _describe_group(group: RecordedGroup) -> protocol.GroupFacts:
 
 
 def _find_freeze_problems(
-    vault: Vault, freezes_of: Mapping[str, Sequence[bytes]], walked: Mapping[str, Iterable[RevisionOrProblem]]
+    vault: Vault,
+    freezes_by_key: Mapping[str, Sequence[bytes]],
+    revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]],
 ) -> dict[str, list[RecordProblem]]:
     """By key ID, the objects among the freezes and lifts of these keys that are none. No reader is stopped by them.
 
@@ -196,35 +221,41 @@ def _find_freeze_problems(
         freezes_of: the freezes of each key, from ``freezes.read_contents``.
         walked: the revisions of the keys, from ``records.walk``.
     """
-    return {
-        key_id: [*_find_unreadable(key_id, contents), *_find_void(vault, key_id, contents, walked[key_id])]
-        for key_id, contents in freezes_of.items()
-        if contents
-    }
+    problems = {}
+    for key_id, contents in freezes_by_key.items():
+        if contents:
+            unreadable_freezes = list(_find_unreadable(key_id, contents))
+            invalid_approvals = list(_find_void(vault, key_id, contents, revisions_by_key[key_id]))
+            problems[key_id] = unreadable_freezes + invalid_approvals
+    return problems
 
 
 def _find_unreadable(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
-    for freeze in (freeze_format.parse(key_id, *numbered) for numbered in enumerate(contents, start=1)):
+    for number, content in enumerate(contents, start=1):
+        freeze = freeze_format.parse(key_id, number, content)
         if not freeze.is_readable:
             yield RecordProblem(paths.freeze(key_id, freeze.number), freeze.reason)
 
 
 def _find_void(
-    vault: Vault, key_id: str, contents: Sequence[bytes], series: Iterable[RevisionOrProblem]
+    vault: Vault, key_id: str, freeze_contents: Sequence[bytes], all_revisions: Iterable[RevisionOrProblem]
 ) -> Iterator[RecordProblem]:
     """The lifts that count for no revision."""
-    freeze_id = freeze_format.freeze_id(key_id, contents)
-    sound = records.list_valid(series)
-    agents = list(records.list_agents(sound))
-    places = {
-        agent.agent_id: [paths.lift(key_id, freeze_id, agent.agent_id, n + 1) for n in range(freezes.MOST_LIFTS)]
-        for agent in agents
-    }
+    freeze_id = freeze_format.freeze_id(key_id, freeze_contents)
+    agents = list(records.list_agents(records.list_valid(all_revisions)))
+    agent_ids_by_path = {}
+    for agent in agents:
+        for number in range(1, freezes.MOST_LIFTS + 1):
+            agent_ids_by_path[paths.lift(key_id, freeze_id, agent.agent_id, number)] = agent.agent_id
+
     try:
-        objects = vault.read(path for names in places.values() for path in names)
+        objects = vault.read(agent_ids_by_path)
     except VaultForbidden:
         return
-    for agent_id, path in [(agent_id, path) for agent_id, names in places.items() for path in names if path in objects]:
+
+    for path, agent_id in agent_ids_by_path.items():
+        if path not in objects:
+            continue
         poll = lift_statement.make_poll(key_id, freeze_id, {agent_id: [objects[path]]})
         if not any(has_voted(agent, poll) for agent in agents):
             yield RecordProblem(path, "is not a valid unfreeze approval of these freezes by this agent, and is ignored")

@@ -44,26 +44,35 @@ class _ListedItem(archive_protocol.KeyItem):
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The whole process; returns the task's result."""
-    recovery_groups, dummy, warnings = key_archive.read_groups(task.params)
+    recovery_groups, _recipients, warnings = key_archive.read_groups(task.params)
     with import_report.opened(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
             plan = task.call(protocol.PLAN, None)  # 1
         warnings += plan.warnings
-        total = sum(len(group["lines"]) for group in plan.relay["groups"])
+
+        total = _count_files(plan.relay["groups"])
         done = 0
         for groups in _make_batches(plan.relay["groups"]):  # 2
-            rows, more = _import_batch(task, plan.relay["state"], groups, recovery_groups)
+            rows, batch_warnings = _import_batch(task, plan.relay["state"], groups, recovery_groups)
             report.add(rows)
             task.vault.release_memory()
-            warnings = list(dict.fromkeys([*warnings, *more]))
-            done += sum(len(group["lines"]) for group in groups)
+            warnings = list(dict.fromkeys([*warnings, *batch_warnings]))  # each warning once, in order
+            done += _count_files(groups)
             task.show(f"{task.host}: {done} of {total} files")
+
         report.add(ReportRow(file=name, line=None, error=None) for name in plan.relay["unlisted"])
         result = report.finish(total)  # 3
+
     result["warnings"] = [*warnings, *report.list_warnings()]
     failure = report.explain_failure()
-    return {**result, "failed": True, "msg": failure, "error_class": ImportIncomplete.__name__} if failure else result
+    if failure:
+        return {**result, "failed": True, "msg": failure, "error_class": ImportIncomplete.__name__}
+    return result
+
+
+def _count_files(groups: list[protocol.FileGroup]) -> int:
+    return sum(len(group["lines"]) for group in groups)
 
 
 def _make_batches(groups: list[protocol.FileGroup]) -> Iterator[list[protocol.FileGroup]]:
@@ -93,19 +102,17 @@ def _import_batch(
     if not keys:
         return report_rows, facts.warnings
 
-    def call(step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any) -> AnyHostReply:
+    def send(step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any) -> AnyHostReply:
+        """Run a step of key_archive through the host side of key_import; the facts are already known."""
         if step == protocol.FACTS.name:
             return replace(facts, results=list(keys))
         if step in (protocol.SEAL.name, protocol.PROVE.name):
-            items: list[_ListedItem] = option_overrides["keys"]
-            lines = {item["line"] for item in items}
-            needed = [group for group in groups if lines.intersection(group["lines"])]
-            selection = protocol.FileSelection(state=state, groups=needed, lines=sorted(lines))
-            relay = {**relay, **selection}
+            relay = {**relay, **_select_files(state, groups, option_overrides["keys"])}
         return task.send(step, relay, predicting)
 
     owners = {str(key["key_id"]): key["owner"] for key in keys}
-    result = key_archive.run(_make_archive_task(task, keys, call), owners=owners)
+    result = key_archive.run(_make_archive_task(task, keys, send), owners=owners)
+
     outcomes: Iterator[archive_protocol.Row] = iter(result["results"])
     for report_row in report_rows:
         if "key_id" in report_row and not report_row["error"]:
@@ -114,6 +121,13 @@ def _import_batch(
             report_row["alarm"] = outcome["alarm"]
             report_row["changed"] = outcome["changed"]
     return report_rows, result["warnings"]
+
+
+def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_ListedItem]) -> protocol.FileSelection:
+    """Return the lines of the list and the file groups that the host must read to load these keys."""
+    lines = {item["line"] for item in items}
+    needed_groups = [group for group in groups if lines.intersection(group["lines"])]
+    return protocol.FileSelection(state=state, groups=needed_groups, lines=sorted(lines))
 
 
 def _make_archive_task(
