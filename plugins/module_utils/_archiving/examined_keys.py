@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys that a task wants to archive, each with all the evidence on this host, and judged by it."""
+"""Read the keys that a task is to archive, gather their usage evidence on this host, and evaluate it."""
 
 from __future__ import annotations
 
@@ -40,16 +40,15 @@ _LACK_OF_EVIDENCE = (UnknownUsageRefused, DeclaredUsageOnlyRefused)
 
 @dataclass(frozen=True)
 class Examined:
-    """One item of ``keys``: the key, and whether it may be archived.
+    """One item of ``keys``, and whether its key may be archived.
 
     Attributes:
-        item: the options.
-        evidence: None when there is no key: it is lost, or an earlier task of this run would have made it (check mode).
-        usage: when it may be archived.
-        refusal: when it may not.
-        stays_inside: why it does not come out of its token again; it has a receipt, so only the controller knows
-            whether it has to.
-        lost: there is no key, and the vault says that an archived one belongs there.
+        evidence: None if the key is lost, or if an earlier task would have generated it (check mode).
+        usage: Set if the key may be archived.
+        refusal: Set if the key may not be archived.
+        stays_inside: Why the token does not wrap the key again. The key has a receipt, so only the controller knows
+            whether that is needed.
+        lost: Whether the key is missing although an archived key is expected at its location.
     """
 
     item: KeyItem = field(repr=False)
@@ -63,12 +62,12 @@ class Examined:
 
 @contextlib.contextmanager
 def open_tokens(task: HostTask[Options]) -> Iterator[Any]:
-    """The items that are on tokens (``keys_from_tokens.TokenKeys``), or None when all are in files."""
+    """Open the tokens of the task's keys and yield their ``TokenKeys``, or None if all keys are in files."""
     items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     if not items:
         yield None
         return
-    # Not at the top: keys in files need nothing of tokens.
+    # Imported here, because keys in files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_from_tokens
 
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
@@ -83,7 +82,9 @@ def examine(
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
 ) -> tuple[list[Examined], list[str]]:
-    """Every item judged by all the evidence on this host; an unreadable file is an error, not a refusal.
+    """Evaluate whether each key may be archived, and return the results and warnings.
+
+    An unreadable key file is an error, not a refusal.
 
     Args:
         expected: The key references at which a missing key is lost.
@@ -129,7 +130,7 @@ def _gather_evidence(params: Options, subjects: list[evidences.Subject], finding
 
 
 def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
-    """What refuses a key in one file refuses it in every other; mere lack of evidence hides no other refusal."""
+    """Return the keys, with the refusal of a key in one file applied to its copies in all other files."""
     # The last refusal wins, so a mere lack of evidence hides no other refusal.
     ranked = sorted(examined, key=lambda key: not isinstance(key.refusal, _LACK_OF_EVIDENCE))
     refusals = {}
@@ -147,13 +148,14 @@ def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
 
 
 def _check_absolute(option: str, paths: list[str]) -> None:
-    """Raise OptionError for a path that means something else wherever the module happens to run."""
+    """Raise OptionError for a relative path, which would depend on the module's working directory."""
     for path in paths:
         if not os.path.isabs(path):
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
 
 
 def _make_subject(item: KeyItem, facts: KeyFacts) -> evidences.Subject:
+    """Describe a key for the search for usage evidence, and read the certificates that its item names."""
     path = ""
     if not reference.is_token(item["key"]):
         path = reference.parse_stored(item["key"])[0]
@@ -163,7 +165,7 @@ def _make_subject(item: KeyItem, facts: KeyFacts) -> evidences.Subject:
 
 
 def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_keys: Any) -> Examined:
-    """One existing key with its usage or its refusal."""
+    """Evaluate whether an existing key may be archived, and return it with its usage or its refusal."""
     try:
         usage = judge(evidence)
     except ArchiveRefusal as refusal:
@@ -180,7 +182,7 @@ def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_
 
 
 def _judge_missing(item: KeyItem, is_lost: bool) -> Examined:
-    """A key that is lost, or does not exist yet (check mode) and is judged by what is declared."""
+    """Report a missing key as lost, or evaluate its declared usage if it does not exist yet (check mode)."""
     if is_lost:
         return Examined(item, lost=True)
     try:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files of an import: which of the directory's files each row of the list means, and what a listed file holds.
+"""Match the rows of an import's list to the files in its directory, and read the listed PKCS#12 files.
 
-Only files below the directory are read. Nothing of a row is repeated unless it is a file's name, or the owner of a file
-that its password has decrypted: the columns may be mixed up.
+Only files below the directory are read. The columns may be mixed up, so a cell is reported only if it is a file name,
+or the owner of a file that the row's password has decrypted.
 """
 
 from __future__ import annotations
@@ -42,14 +42,15 @@ _ABSOLUTE = re.compile(r"/|[a-z]:/")
 
 @dataclass(frozen=True)
 class Archive:
-    """A directory and its list.
+    """A directory of PKCS#12 files to import, and the CSV list of their owners and passwords.
 
     Attributes:
-        root: the directory's real path.
-        rows: by line.
-        names: for each line, its file's path relative to the directory; absent if there is no such file.
-        unlisted: the relative paths of all other files, except the list.
-        state: changes when a file or the list does. It is made of names, sizes and times, not of content.
+        root: The directory's real path.
+        rows: The rows of the list, by line number.
+        names: By line number, the path of the row's file relative to the directory; absent if there is no such file.
+        unlisted: The relative paths of all other files, except the list.
+        state: A digest that changes when the list or a listed file does. It covers names, inodes, sizes and
+            modification times, not content.
     """
 
     root: str
@@ -61,11 +62,11 @@ class Archive:
     warnings: list[str]
 
     def locate(self, line: int) -> str:
-        """The absolute path of a row's file."""
+        """Return the absolute path of the file that this line of the list names."""
         return os.path.join(self.root, self.names[line])
 
     def show(self, line: int) -> str:
-        """The name of a row's file for the report; empty if the cell may be something else."""
+        """Return the file name in this line of the list for the report, or "" if the cell may be a password."""
         if line in self.names:
             return reading.show(self.names[line])
         cell = self.rows[line].file
@@ -74,7 +75,7 @@ class Archive:
 
 @dataclass(frozen=True)
 class ListedFile:
-    """What one row's file holds. With a ``problem`` it has no keys, but what certificates could be read."""
+    """The content of one listed file. A file with a ``problem`` has no keys, but keeps its readable certificates."""
 
     line: int
     keys: tuple[PrivateKey, ...] = field(default=(), repr=False)
@@ -83,7 +84,14 @@ class ListedFile:
 
 
 def read_archive(path: str, list_path: str) -> Archive:
-    """The directory with its list, whose path may be relative to it; raises OptionError."""
+    """Read the CSV list, and match its rows to the files in the directory.
+
+    Args:
+        list_path: An absolute path, or one relative to the directory.
+
+    Raises:
+        OptionError: The directory or the list cannot be read.
+    """
     if not os.path.isabs(path) or not os.path.isdir(path):
         raise OptionError(f"path: {path!r} is not the absolute path of a directory on this host")
     root = os.path.realpath(path)
@@ -106,6 +114,7 @@ def read_archive(path: str, list_path: str) -> Archive:
 
 
 def _walk(root: str) -> Iterator[str]:
+    """Yield the relative paths of all files and symbolic links below a directory, without following links."""
 
     def raise_option_error(error: OSError) -> None:
         raise OptionError(f"path: {reading.show(error.filename)}: {error.strerror}; import as root (become: true)")
@@ -132,12 +141,15 @@ def _match_rows_to_files(rows: list[import_list.Row], existing_names: list[str])
 
 
 def _fold(name: str) -> str:
-    """As Windows and macOS compare names."""
+    """Normalize the case, Unicode form and separators of a path, to compare names as Windows and macOS do."""
     return unicodedata.normalize("NFC", name).casefold().replace("\\", "/")
 
 
 def _find_file(cell: str, names_by_normalized: dict[str, list[str]]) -> str | None:
-    """The one file that a cell names. An absolute path may be that of another machine, so its end is compared."""
+    """Return the one file that a cell of the list names, or None if there is none or the name is ambiguous.
+
+    An absolute path may come from another machine, so its longest suffix that names a file is used.
+    """
     normalized = _fold(cell)
     segments = [segment for segment in normalized.split("/") if segment not in ("", ".")]
     suffix_count = len(segments) if _ABSOLUTE.match(normalized) else 1
@@ -152,6 +164,7 @@ def _find_file(cell: str, names_by_normalized: dict[str, list[str]]) -> str | No
 
 
 def _digest_state(paths: Iterable[str]) -> str:
+    """Return a digest of the paths, inodes, sizes and modification times of these files."""
     digest = hashlib.sha256()
     for path in paths:
         try:
@@ -164,7 +177,7 @@ def _digest_state(paths: Iterable[str]) -> str:
 
 
 def find_unlisted_pkcs12(source: Archive) -> list[str]:
-    """The PKCS#12 files that no row names. Other readers report the files that cannot be read here."""
+    """Return the PKCS#12 files that the list omits. Unreadable files are left to the search for certificates."""
     paths = (os.path.join(source.root, name) for name in source.unlisted)
     names = []
     for path, content in reading.read_present(paths, safe_files.DEFAULT_LIMIT, []):
@@ -174,7 +187,7 @@ def find_unlisted_pkcs12(source: Archive) -> list[str]:
 
 
 def read_file(source: Archive, line: int) -> ListedFile:
-    """What a row's file holds; whatever is wrong with it is its ``problem``."""
+    """Decrypt the PKCS#12 file in this line of the list. An error is returned as the file's ``problem``."""
     if line not in source.names:
         return ListedFile(line, problem=FileMissing("the directory has no file of this name; correct the list"))
 
@@ -202,6 +215,7 @@ def read_file(source: Archive, line: int) -> ListedFile:
 
 
 def _decrypt(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
+    """Decrypt a PKCS#12 file with the password in its row of the list."""
     if not is_keystore(content):
         raise KeyUnreadable(_explain_other_format(content))
     for password in row.passwords:
@@ -219,6 +233,7 @@ def _decrypt(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
 
 
 def _explain_other_format(content: bytes) -> str:
+    """Return the error message for a listed file that is not in PKCS#12 format."""
     cause = pem.explain_none(content, "PKCS12")
     if pem.looks_like_pem(content) or "PKCS12-----" in cause:
         cause = "convert a key and its certificate with openssl pkcs12 -export, or remove the row"
@@ -226,7 +241,7 @@ def _explain_other_format(content: bytes) -> str:
 
 
 def _read_certificates(certificates: Iterable[bytes], path: str) -> tuple[CertificateFacts, ...]:
-    """Those that can be read."""
+    """Parse the DER certificates of the file at ``path``, skipping malformed ones."""
     readable = []
     for certificate in certificates:
         try:

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The list of an import: a CSV file with the columns file, owner and password, as spreadsheets save it.
+"""Parse the list of an import: a CSV file with the columns file, owner and password, as spreadsheets save it.
 
-Any cell may be a password, even in another column. So messages name line numbers and never quote the list.
+Any cell may be a password, even in another column. Messages therefore give line numbers and never quote the list.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 _COLUMNS = ("file", "owner", "password")
 _DELIMITERS = ",;\t|"
 _LIMIT = 64 * 1024 * 1024
-#: Titles, empty rows and Excel's ``sep=`` may precede the header.
+#: The last line that may be the header. Titles, empty rows and Excel's ``sep=`` may precede it.
 _HEADER_WITHIN = 50
 #: The encodings by byte order mark. UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
 _MARKS = {
@@ -34,9 +34,9 @@ _MARKS = {
     codecs.BOM_UTF16_LE: "utf-16",
     codecs.BOM_UTF16_BE: "utf-16",
 }
-#: XLSX and ODS; XLS and any workbook with a password.
+#: The first bytes of XLSX and ODS files, and those of XLS files and any workbook with a password.
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-#: How Excel is told to keep leading zeros.
+#: The formula with which Excel keeps the leading zeros of a cell.
 _AS_TEXT = re.compile(r'="(.*)"')
 
 
@@ -49,7 +49,7 @@ class _Dialect(TypedDict):
 
 @dataclass(frozen=True)
 class Row:
-    """One row, by the line on which it begins. ``owner`` may be empty."""
+    """One row of the list. ``line`` is the line on which it begins, and ``owner`` may be empty."""
 
     line: int
     file: str = field(repr=False)
@@ -58,7 +58,7 @@ class Row:
 
     @property
     def passwords(self) -> list[str]:
-        """The password as it is written, then without what a spreadsheet may have put around it."""
+        """The passwords to try: the cell as written, then without the spaces or formula of a spreadsheet."""
         cleaned = _read_cell(self.password)
         if cleaned == self.password:
             return [self.password]
@@ -66,10 +66,10 @@ class Row:
 
 
 def read(path: str) -> tuple[list[Row], list[str]]:
-    """The rows, and warnings.
+    """Read the CSV list of files, owners and passwords, and return its rows and warnings.
 
     Raises:
-        OptionError: the list cannot be read, or its columns are ambiguous.
+        OptionError: The list cannot be read, or its columns are ambiguous.
     """
     try:
         existing = safe_files.read_existing(path, _LIMIT, follow_links=True)
@@ -92,6 +92,7 @@ def read(path: str) -> tuple[list[Row], list[str]]:
 
 
 def _decode(content: bytes) -> tuple[str, list[str]]:
+    """Decode the CSV file as Unicode, or else as Windows-1252, and return its text and warnings."""
     if content.startswith(_WORKBOOKS):
         raise OptionError("it is a spreadsheet workbook; save it as CSV UTF-8")
     if content.startswith(b"$ANSIBLE_VAULT"):
@@ -123,6 +124,7 @@ def _detect_encoding(content: bytes) -> str | None:
 
 
 def _parse(text: str) -> Iterator[Row]:
+    """Yield the CSV rows below the header, skipping empty rows and repetitions of the header."""
     lines = io.StringIO(text.rstrip("\x1a"), newline="")
     header_line, column_names, dialect = _find_header(lines)
     column_index = {column: column_names.index(column) for column in _COLUMNS}
@@ -149,7 +151,7 @@ def _parse(text: str) -> Iterator[Row]:
 
 
 def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
-    """The header's line number, its names, and the options of ``csv.reader`` that it shows."""
+    """Consume the lines up to the CSV header, and return its line number, column names and dialect."""
     for number, line in enumerate(islice(lines, _HEADER_WITHIN), start=1):
         for delimiter in _DELIMITERS:
             column_names = _read_names(line.split(delimiter))
@@ -168,10 +170,12 @@ def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
 
 
 def _read_names(cells: list[str]) -> list[str]:
+    """Return the cells as column names: in lower case, and without quotes, spaces or a byte order mark."""
     return [cell.strip().strip('"').strip().lstrip("\ufeff").casefold() for cell in cells]
 
 
 def _read_cell(cell: str) -> str:
+    """Return a cell's text without surrounding spaces and without Excel's formula ``="..."``."""
     text = cell.strip()
     formula = _AS_TEXT.fullmatch(text)
     return formula[1] if formula else text

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The owner of an imported key: the one in the list, else the e-mail address or UPN in its certificates."""
+"""Determine an imported key's owner: the one in the list, or else the e-mail address or UPN in its certificates."""
 
 from __future__ import annotations
 
@@ -22,14 +22,13 @@ _EMPTY_SEQUENCE = b"\x30\x00"
 
 
 def choose(owners_by_line: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
-    """The one owner of a key.
+    """Return the owner of a key from the import's list, or else from the key's certificates.
 
     Args:
-        listed: the owner, or an empty text, in each line of the list whose file has this key.
-        certificates: of the key.
+        owners_by_line: The owner, or an empty string, in each line of the list whose file contains the key.
 
     Raises:
-        OptionError: there is none, or several.
+        OptionError: The key has no owner, several owners, or one with an invalid name.
     """
     owners = set(owners_by_line.values()) - {""}
     if len(owners) > 1:
@@ -54,7 +53,10 @@ def choose(owners_by_line: dict[int, str], certificates: Iterable[CertificateFac
 
 
 def _find_address(certificate: CertificateFacts) -> str | None:
-    """In lower case: owners are compared exactly, and CAs spell one address differently over the years."""
+    """Return a certificate's first e-mail address or UPN in lower case; None or "" if it has no readable one.
+
+    Owners are compared exactly, and CAs capitalize the same address differently over the years.
+    """
     if certificate.kind != certificate_parts.CERTIFICATE:
         return None
     try:
@@ -66,7 +68,7 @@ def _find_address(certificate: CertificateFacts) -> str | None:
 
 
 def _list_addresses(parts: certificate_parts.Parts) -> Iterator[bytes]:
-    """The e-mail addresses among the SANs, those in the subject, then the UPNs."""
+    """Yield a certificate's e-mail addresses from the SANs, then those from the subject, and then its UPNs."""
     extensions = parts.extensions or {}
     alternative_names = der.read_sequence(extensions.get(_ALTERNATIVE_NAMES, _EMPTY_SEQUENCE))
     for name in alternative_names:

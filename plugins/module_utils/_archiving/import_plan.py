@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Divides an import into groups of files that can be evaluated without the other files.
+"""Divide an import into groups of files that can be evaluated without the other files.
 
 Every file is decrypted once, on all cores. Files that share a key form one group, and a group carries the certificates
-for its keys from everywhere else in the directory. So evidence is pooled over the whole archive, while no later step
-holds more than some groups in memory.
+for its keys from everywhere else in the directory. Evidence is thus pooled over the whole directory, while no later
+step holds more than a few groups in memory.
 """
 
 from __future__ import annotations
@@ -37,7 +37,13 @@ _CertificateIndex = dict[str, dict[bytes, CertificateFacts]]
 
 @dataclass(frozen=True)
 class _Surveyed:
-    """One file: the secret IDs of its keys, digests of their certificates, and its certificates for other keys."""
+    """The facts about one listed file that determine its group.
+
+    Attributes:
+        secret_ids: The IDs of the file's keys, which are equal for RSA keys that differ only in the exponent.
+        own: The digests of the file's certificates for these keys.
+        others: The file's certificates for other keys.
+    """
 
     line: int
     secret_ids: frozenset[str]
@@ -46,10 +52,10 @@ class _Surveyed:
 
 
 def make_groups(source: Archive) -> tuple[list[FileGroup], list[str]]:
-    """The groups in the order of the list, and warnings.
+    """Group the listed files that share keys, and return the groups in the order of the list, and warnings.
 
     Raises:
-        OptionError, EvidenceNotReadable: a file that is not in the list may hide a certificate.
+        OptionError, EvidenceNotReadable: A file that is not in the list may hide a certificate.
     """
     findings = _search_other_files(source)
     external_certificates: _CertificateIndex = {}
@@ -69,6 +75,7 @@ def make_groups(source: Archive) -> tuple[list[FileGroup], list[str]]:
 
 
 def _search_other_files(source: Archive) -> folder_certificates.Findings:
+    """Return the certificates in the files that the list omits; raise an error if such a file may hide one."""
     unlisted = import_files.find_unlisted_pkcs12(source)
     if unlisted:
         lines_without_file = [str(line) for line in source.rows if line not in source.names]
@@ -103,6 +110,7 @@ def _search_other_files(source: Archive) -> folder_certificates.Findings:
 
 
 def _survey(source: Archive) -> Iterator[_Surveyed]:
+    """Decrypt all listed files in parallel, and yield a summary of each in the order of the list."""
 
     def summarize_chunk(lines: list[int]) -> list[_Surveyed]:
         return [_survey_file(import_files.read_file(source, line)) for line in lines]
@@ -114,6 +122,7 @@ def _survey(source: Archive) -> Iterator[_Surveyed]:
 
 
 def _survey_file(file: import_files.ListedFile) -> _Surveyed:
+    """Identify a file's keys, and separate their certificates from those for other keys."""
     secret_ids = frozenset(identity.secret_id(key.facts.public_key) for key in file.keys)
     own_digests = set()
     other_certificates = []
@@ -126,13 +135,14 @@ def _survey_file(file: import_files.ListedFile) -> _Surveyed:
 
 
 def _add_certificates(index: _CertificateIndex, certificates: Iterable[CertificateFacts]) -> None:
+    """Add certificates to the index, keeping the first copy of each."""
     for certificate in certificates:
         certificates_of_key = index.setdefault(certificate.secret_id, {})
         certificates_of_key.setdefault(certificate.der, certificate)
 
 
 def _connect(files: dict[int, _Surveyed], lines_by_secret_id: dict[str, list[int]]) -> Iterator[list[_Surveyed]]:
-    """The files that share keys, directly or through other files. Both arguments are consumed."""
+    """Yield each set of files that share keys, directly or through other files. Both arguments are emptied."""
     for first_line in list(files):
         members = []
         pending_lines = [first_line]
@@ -150,6 +160,7 @@ def _connect(files: dict[int, _Surveyed], lines_by_secret_id: dict[str, list[int
 
 
 def _describe(members: list[_Surveyed], external_certificates: _CertificateIndex) -> FileGroup:
+    """Return the group of these files, with the certificates for their keys that only other files contain."""
     own_digests: set[str] = set()
     secret_ids: set[str] = set()
     for file in members:
@@ -169,6 +180,7 @@ def _describe(members: list[_Surveyed], external_certificates: _CertificateIndex
 
 
 def _list_some(texts: list[str]) -> str:
+    """Join the first few texts with commas, and append the number of the others."""
     joined = ", ".join(texts[:_NAMED])
     if len(texts) > _NAMED:
         joined += f" and {len(texts) - _NAMED} more"

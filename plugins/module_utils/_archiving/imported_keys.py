@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys in some groups of an import (import_plan.py), evaluated by the rules of every archive (eligibility.py).
+"""Evaluate the keys in some file groups of an import (import_plan.py) by the rules for archiving (eligibility.py).
 
-No usage is declared. A key is tried under the one nonsigning usage of its type, and only if it has a certificate, which
-must then confirm that usage.
+An import declares no usage. A key that has a certificate is evaluated under the one nonsigning usage of its type, and
+the certificate must confirm that usage.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _NO_CERTIFICATE = "no certificate shows what this key is for; put its certificat
 
 @dataclass(frozen=True)
 class ImportedKey:
-    """One key in one listed file. ``problem`` is what keeps a key that is not refused from being archived."""
+    """One key in one listed file. ``problem`` is an error, other than a refusal, that prevents its archiving."""
 
     line: int
     key: PrivateKey = field(repr=False)
@@ -63,7 +63,11 @@ class ImportedKey:
 def examine(
     source: Archive, groups: Sequence[FileGroup], state_dir: str
 ) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
-    """The keys of these groups, the files without any, and warnings."""
+    """Decrypt the PKCS#12 files of these groups, and evaluate whether their keys may be archived.
+
+    Returns:
+        The keys, the files without a readable key, and warnings.
+    """
     files = []
     for group in groups:
         for line in group["lines"]:
@@ -96,7 +100,10 @@ def examine(
 
 
 def _pool(files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[evidence_gathering.Subject]) -> Findings:
-    """All certificates for these keys. The plan has searched their directories, so that is not repeated."""
+    """Collect the certificates in these files, and those that the import plan found for their keys in other files.
+
+    The plan has searched the keys' directories, so they are marked as read.
+    """
     certificates: list[CertificateFacts] = []
     for file in files:
         certificates.extend(file.certificates)
@@ -109,6 +116,7 @@ def _pool(files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[e
 
 
 def _make_reference(source: Archive, file: ListedFile, key: PrivateKey) -> str:
+    """Return the path of a key's file, followed by ``#`` and the short key ID if the file has several keys."""
     path = reading.show(source.locate(file.line))
     if len(file.keys) > 1:
         return f"{path}#{key.facts.key_id[:16]}"
@@ -116,6 +124,7 @@ def _make_reference(source: Archive, file: ListedFile, key: PrivateKey) -> str:
 
 
 def _judge(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> Examined:
+    """Evaluate whether a key may be archived, assuming the nonsigning usage of its type if it has a certificate."""
     usage = None
     if evidence.own:
         usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
@@ -130,7 +139,7 @@ def _judge(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> E
 
 
 def _add_owner(key: ImportedKey, owners_by_line: dict[int, str]) -> ImportedKey:
-    """A refused key needs no owner."""
+    """Return the key with its owner, or with a ``problem`` if it has no single owner. A refused key needs none."""
     try:
         return replace(key, owner=import_owners.choose(owners_by_line, key.evidence.own))
     except OptionError as error:
@@ -140,7 +149,10 @@ def _add_owner(key: ImportedKey, owners_by_line: dict[int, str]) -> ImportedKey:
 
 
 def prove(key: ImportedKey) -> ImportedKey:
-    """With the problem of a damaged key, which would otherwise stop the sealing of all others."""
+    """Validate the private key, and return it with a ``problem`` if it is damaged.
+
+    A damaged key would otherwise stop the sealing of all other keys.
+    """
     if key.problem or key.examined.refusal:
         return key
     try:
@@ -151,7 +163,7 @@ def prove(key: ImportedKey) -> ImportedKey:
 
 
 def describe_key(key: ImportedKey) -> KeyDescription:
-    """For the report: the subject and expiry of its last certificate, and whether a certificate lets it decrypt."""
+    """Return the subject and expiry of the key's last-expiring certificate, and whether the key may decrypt data."""
     certificates = [facts for facts in key.evidence.own if facts.kind == certificate_parts.CERTIFICATE]
     descriptions = [describe.describe_subject_and_end(certificate) for certificate in certificates]
     latest = max(descriptions, key=lambda description: description["not_after"] or "", default=None)

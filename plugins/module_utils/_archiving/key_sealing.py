@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Seal keys to the recovery groups, for key_archive: what leaves the host is ciphertext and public facts.
+"""Seal keys to the recovery groups for key_archive. Only ciphertext and public facts leave the host.
 
-Only a task with new keys loads this file: the libraries that seal cost a host more than looking at its keys.
+Only a task with new keys loads this file, because loading the libraries takes longer than inspecting the keys.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.SealReply, None
 
 
 def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, protocol.RelayedKey]:
+    """Evaluate the requested keys again, and return them sealed, by key ID."""
     groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
@@ -66,6 +67,7 @@ def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, p
 def _seal_file(
     examined: Examined, reader: KeyReader, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
 ) -> protocol.RelayedKey:
+    """Load and validate a key file, check that it still has the examined key, and seal the key."""
     item = examined.item
     evidence = examined.evidence
     key, private_key = reader.load_sound(item["key"], item["passphrase"])
@@ -82,12 +84,13 @@ def seal_loaded(
     groups: tuple[RecoveryGroup, ...],
     challenge: Challenge,
 ) -> protocol.RelayedKey:
-    """An item of ``sealed``, for an eligible key that was fully checked; ``owned`` is its owner and the groups."""
+    """Answer the possession challenge, and seal a key that is eligible for archiving and fully validated."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
     return _encode(seal(key, usage, key_owner, groups), answer)
 
 
 def _encode(key: SealedKey, answer: str) -> protocol.RelayedKey:
+    """Encode a sealed key, its shares and the answer to the possession challenge for the controller."""
     groups: list[protocol.RelayedGroup] = []
     for group in key.groups:
         shares: list[protocol.RelayedShare] = []

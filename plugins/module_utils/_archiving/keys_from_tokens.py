@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Archive keys that are on tokens: the host's half, as key_archive.py calls it (docs/formats.md, "Keys from a token").
+"""The host side of archiving keys that are on tokens (docs/formats.md, "Keys from a token").
 
-1. The token makes K and wraps the private key under it.
-2. It wraps K to every agent, and proves with a CMAC under K whose key it is.
-3. What came out is sealed as any key is; only then the quorum's mathematics and the vault see it.
+1. The token generates the session key K and wraps the private key under it.
+2. The token wraps K to every agent, and proves with a CMAC under K whose key it is.
+3. The wrapped key is sealed like any other key; only then do the secret sharing and the vault see it.
 
-Before that, all objects of the tokens are read: the same key may be there again and sign, and so may a certificate say.
-No step has K or the private key as a value of this process. The possession challenge is answered by the token.
+Before that, all objects on the tokens are read, because a copy of the key or a certificate may allow signing.
+Neither K nor the private key is ever a value in this process. The token answers the possession challenge.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 @dataclass(frozen=True)
 class _Key:
-    """One item: the token that it is on, and its private key there, or None."""
+    """The token and the private key object of one item of ``keys``; each is None if it does not exist."""
 
     token: OpenToken | None
     private: TokenObject | None
@@ -68,10 +68,10 @@ class _Key:
 
 
 class TokenKeys:
-    """The items of ``keys`` that are on tokens, until the tokens are closed.
+    """The items of ``keys`` that are on tokens. It is usable until the tokens are closed.
 
     Attributes:
-        findings: the certificates on these tokens.
+        findings: The certificates on these tokens.
     """
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
@@ -85,11 +85,7 @@ class TokenKeys:
         self._wrappers: dict[int, Wrapper] = {}
 
     def facts(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
-        """The public facts of an item's key; None where there is none and it may miss.
-
-        Raises:
-            KeyNotFound: there is none.
-        """
+        """Return the public facts of an item's key. For a missing key, return None or raise KeyNotFound."""
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
             raise KeyNotFound(
@@ -98,14 +94,14 @@ class TokenKeys:
         return key.facts
 
     def load_for_signing(self, item: KeyItem) -> object:
-        """Return the item's key as a private key object; None if it is gone, or the token does not let it sign."""
+        """Return the item's key as a private key object; None if it is missing, or the token does not let it sign."""
         key = self._keys[item["key"]]
         if key.token is None or key.private is None or not key.private.attributes.get("sign"):
             return None
         return card.make_usable(key.private, key.token.pin)
 
     def require_wrappable(self, item: KeyItem) -> None:
-        """Raise NotWrappable for a key that its token keeps inside: tried out by wrapping it, to no one."""
+        """Raise NotWrappable unless the token can wrap the key. The result of this trial is discarded."""
         key = self._keys[item["key"]]
         if key.token is None or key.private is None:
             return
@@ -119,16 +115,13 @@ class TokenKeys:
     def seal(
         self, item: KeyItem, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
     ) -> tuple[SealedKey, str]:
-        """The sealed key of an eligible item, and the answer to its possession challenge.
-
-        Args:
-            owned: the key owner, and the groups.
+        """Wrap and seal an eligible key, and return it with the answer to its possession challenge.
 
         Raises:
-            NotWrappable, TokenError: the token cannot do it.
-            RecoveryGroupError: an agent has no wrapping certificate.
-            StateError: the key does not exist any more.
-            PossessionNotProven: the challenge is not for this key.
+            NotWrappable, TokenError: The token cannot wrap the key.
+            RecoveryGroupError: An agent has no wrapping certificate.
+            StateError: The key no longer exists.
+            PossessionNotProven: The challenge is not for this key.
         """
         require_wrapping(groups)
         key = self._keys[item["key"]]
@@ -151,7 +144,7 @@ class TokenKeys:
 def _wrap_for_agents(
     wrapper: Wrapper, wrapped: Wrapped, key_id: str, key_owner: str, groups: tuple[RecoveryGroup, ...]
 ) -> dict[tuple[str, str], WrappedKey]:
-    """2: K for every agent of every group."""
+    """Wrap the session key to every recovery agent, and return the results by group name and agent ID."""
     wrapped_keys = {}
     for group in groups:
         for agent in group.agents:
@@ -167,14 +160,13 @@ def _wrap_for_agents(
 
 @contextmanager
 def opened(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
-    """The items of ``keys`` that are on tokens, with their tokens open.
+    """Open the tokens of these items, read all their objects, and yield the items' keys.
 
-    Args:
-        check_mode: the same check run may have made the missing tokens.
+    In check mode a token may be missing, because an earlier task would have initialized it.
 
     Raises:
-        OptionError: an option that is for files is given, or no PIN.
-        KeyReferenceError, TokenError, WrongPin: as OpenTokens.
+        OptionError: An item has a passphrase, or no PIN.
+        KeyReferenceError, TokenError, WrongPin: A token cannot be opened.
     """
     lock_directory = lock_folder(state_dir, check_mode)
     requested = [_read_item(item) for item in items]
@@ -186,6 +178,7 @@ def opened(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[T
 
 
 def _read_item(item: KeyItem) -> Asked:
+    """Return the PKCS#11 URI and the PIN of an item of ``keys``."""
     if item["passphrase"] is not None:
         raise OptionError(f"passphrase: {item['key']} is on a token, which takes a PIN: give pin")
     uri = reference.parse(item["key"]).uri
@@ -202,6 +195,7 @@ def _find(item: KeyItem, token: OpenToken | None, pool: token_facts.Pool) -> _Ke
 
 
 def _gather_findings(tokens: OpenTokens) -> Findings:
+    """Return the certificates on the tokens, and a warning for each object that cannot be examined."""
     certificates: list[CertificateFacts] = []
     warnings: list[str] = []
     for token in tokens.all:

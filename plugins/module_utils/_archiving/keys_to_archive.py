@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys that a task wants to archive, as they are on the host: all are read before any is judged."""
+"""Read the keys that a task is to archive. All keys are read before any is evaluated."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 
-#: Files that one message names.
+#: The maximum number of files that one message names.
 _MOST_REPORTED = 20
 
 
@@ -42,14 +42,11 @@ def make_default_item(key: str) -> KeyItem:
 def read_all(
     items: list[KeyItem], optional_locations: Iterable[str], reader: KeyReader, token_keys: Any
 ) -> list[KeyFacts | None]:
-    """The public facts of each item's key; None where there is none and that is no error.
-
-    Args:
-        may_miss: references of keys that need not be there.
+    """Return the public facts of each item's key, or None for a missing key at one of the optional locations.
 
     Raises:
-        KeyUnreadable, WrongPassphrase: one sentence for each such file, since people have many of them.
-        KeyNotFound, OptionError: for the first one.
+        KeyUnreadable, WrongPassphrase: The message names every such file, since users often have many.
+        KeyNotFound, OptionError: Raised for the first such item.
     """
     optional = frozenset(optional_locations)
     facts: list[KeyFacts | None] = []
@@ -75,7 +72,7 @@ def read_all(
 
 
 def _read(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
-    """The public facts of an item's key; None where there is none and that is no error."""
+    """Return the public facts of an item's key. For a missing key, return None or raise KeyNotFound."""
     if reference.is_token(item["key"]):
         facts: KeyFacts | None = token_keys.facts(item, missing_ok)
         return facts
@@ -91,9 +88,9 @@ def _read(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -
 
 
 def check_repeated(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
-    """Raise OptionError where two items are the same key, and cannot mean the same.
+    """Raise OptionError if two items are the same key, unless they are PKCS#12 files with the same options.
 
-    PKCS#12 files may repeat a key: a renewed certificate comes in another one.
+    PKCS#12 files may repeat a key, because a renewed certificate comes in a new file.
     """
     first_by_key_id: dict[str, tuple[KeyItem, KeyFacts]] = {}
     for item, facts in existing:

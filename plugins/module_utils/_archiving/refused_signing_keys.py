@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Lets keys that were refused as signing keys sign their entries in the signing register."""
+"""Prove possession of keys that were refused as signing keys, for their entries in the signing register."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, None]:
-    """Prove possession of the items of ``keys``."""
+    """Sign a proof of possession with each key in ``keys``."""
     request = task.read_relay(protocol.PROVE)
     reader = KeyReader()
     proofs: dict[str, str] = {}
@@ -34,7 +34,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, Non
 
 
 def add_proof(proofs: dict[str, str], key_id: str, load: Callable[[], object]) -> None:
-    """Add the proof of the key that ``load`` returns, unless it is damaged or cannot sign."""
+    """Add a proof of possession of the key that ``load`` returns, unless the key is damaged or cannot sign."""
     try:
         private_key = load()
         if private_key is None:

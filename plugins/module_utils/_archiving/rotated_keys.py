@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds and examines the predecessors of the keys that key_archive is given, so that they follow a change of agents.
+"""Find and examine the old keys (predecessors) that rotations have left, so that they follow a change of agents.
 
-A predecessor never fails the task: what cannot be examined is named in a warning.
+A predecessor never fails the task: one that cannot be examined is named in a warning.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _PREDECESSOR = re.compile(r"(.+)\.[0-9a-f]{16}")
 
 
 def make_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
-    """Return the item of ``keys`` for a predecessor. Its usage is its own, which a rotation may have changed."""
+    """Return the item of ``keys`` for an old key. It inherits no usage, which a rotation may have changed."""
     return {
         **item,
         "key": key,
@@ -46,11 +46,7 @@ def make_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
 def examine_predecessors(
     task: HostTask[Options], listed_key_ids: Collection[str]
 ) -> tuple[list[tuple[int, Examined]], list[str]]:
-    """Return each predecessor with the index of its item in ``keys``, and warnings.
-
-    Args:
-        listed: the IDs of the keys that the task lists itself.
-    """
+    """Return each old key that the task does not list, with the index of its item in ``keys``, and warnings."""
     finder = _Finder(_receipts.choose_state_dir(task.params["state_dir"]), listed_key_ids)
     indexes = []
     old_items = []
@@ -76,7 +72,7 @@ def examine_predecessors(
 
 
 class _Finder:
-    """Lists the predecessors of one item after the other. Each directory is read once, and each key returned once."""
+    """Finds the predecessors of one item after another. Each directory is read once, and each key returned once."""
 
     def __init__(self, state_dir: str, listed_key_ids: Collection[str]) -> None:
         self.files = KeyReader()
@@ -86,7 +82,7 @@ class _Finder:
         self._directories: dict[str, dict[str, list[str]]] = {}
 
     def find(self, item: KeyItem) -> Iterator[KeyItem]:
-        """Yield an item of ``keys`` for each predecessor of this one."""
+        """Yield an item of ``keys`` for each old key of this item."""
         if reference.is_stored(item["key"]):
             return
         try:
@@ -105,7 +101,8 @@ class _Finder:
             yield make_item(item, key, _find_old_certificate(item, key_id))
 
     def _find_on_token(self, item: KeyItem) -> Iterator[tuple[str, str]]:
-        # Not at the top: keys in files need nothing of tokens.
+        """Yield the URI and key ID of each old key that the item's rotation notes name."""
+        # Imported here, because keys in files need no token code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
         label = reference.parse(item["key"]).uri.label
@@ -113,6 +110,7 @@ class _Finder:
             yield uri.rename(item["key"], rotation_files.old_of(label, key_id)), key_id
 
     def _find_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
+        """Yield the path and key ID of each old key in the key's directory and in its rotation directory."""
         stems = [os.path.normpath(item["key"])]
         rotation_stem = rotation_files.aside(item, "key")
         if rotation_stem not in stems:
@@ -129,7 +127,7 @@ class _Finder:
                     yield path, facts.key_id
 
     def _list_directory(self, directory: str) -> dict[str, list[str]]:
-        """Return the paths that are named like predecessors, by the path that they extend."""
+        """Return the paths that end in a short key ID, as old keys do, by the path without that suffix."""
         if directory in self._directories:
             return self._directories[directory]
 

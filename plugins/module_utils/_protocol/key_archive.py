@@ -26,7 +26,7 @@ class KeyItem(ExistingKeyItem):
     certificates: list[str]
     certificate: str | None
     accept_declared_usage: bool
-    place: str | None
+    place: str | None  # the path to record instead of ``key``
     rotation_dir: str | None
 
 

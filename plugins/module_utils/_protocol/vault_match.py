@@ -22,7 +22,7 @@ class MatchRequest(TypedDict):
     """A sample of the vault's archives, and the step to run."""
 
     archives: dict[str, list[str]]  # the digests of the sealed keys, by key ID
-    wrapped: WrappedStep | None  # None requests only the heads
+    wrapped: WrappedStep | None  # None requests only the event log heads of the receipts
 
 
 class MatchReply(TypedDict):

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Archive keys: the host's half, in the steps that the action asks for.
+"""The host side of key_archive, in the steps that the controller requests.
 
-- ``facts``: the keys, all the evidence about them, and what is refused; no key is changed or fully loaded. The
-  receipt of a key that has moved gets its new location.
-- ``seal``: the keys that the vault does not have: judged again, checked fully, sealed to the groups; the possession
-  challenge is answered. What leaves the host is ciphertext and public facts.
-- ``prove``: refused keys that sign prove that this host has them, for the signing register (refused_signing_keys.py).
-- ``receipt``: the vault has the record: keep the receipt.
+- ``facts``: Report the keys, their usage evidence and any refusals. No key is changed or fully loaded. The receipt of
+  a key that has moved gets its new location.
+- ``seal``: Evaluate the new keys again, validate them fully, seal them to the groups, and answer the possession
+  challenges. Only ciphertext and public facts leave the host.
+- ``prove``: Prove possession of refused signing keys, for the signing register (refused_signing_keys.py).
+- ``receipt``: Store the receipts, after the vault has stored the records.
 """
 
 from __future__ import annotations
@@ -40,16 +40,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Run the requested step of archiving keys."""
     if task.step == protocol.FACTS.name:
         return _gather_facts(task)
     if task.step == protocol.SEAL.name:
-        # Not at the top: a host whose keys are all archived loads nothing that seals.
+        # Imported here, so that a host whose keys are all archived loads no sealing code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
 
         return key_sealing.run(task)
     if task.step == protocol.PROVE.name:
-        # Not at the top: few tasks have a key that signs.
+        # Imported here, because few tasks have a key that signs.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import refused_signing_keys
 
         return refused_signing_keys.run(task)
@@ -67,6 +67,7 @@ def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
 
 
 def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:
+    """Examine the task's keys and their predecessors, and report whether each may be archived."""
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     without_file = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
@@ -106,7 +107,7 @@ def _relocate_receipts(state_dir: str, examined: list[Examined]) -> None:
 
 
 def describe_evidence(examined: list[Examined]) -> protocol.FactsReply:
-    """The members ``certificates`` and ``heads`` of the relay."""
+    """Return the keys' certificates, and the event log heads that their receipts name."""
     certificates = {}
     heads = set()
     for key in examined:
@@ -118,7 +119,7 @@ def describe_evidence(examined: list[Examined]) -> protocol.FactsReply:
 
 
 def _list_certificates(evidence: Evidence) -> list[str]:
-    """What the record keeps: no requests, since they are made after archiving and would call for another revision."""
+    """Return the key's certificates in base64. CSRs come after archiving, and would need another revision."""
     certificates = set()
     for facts in (*evidence.named, *evidence.nearby):
         if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE:
@@ -127,7 +128,7 @@ def _list_certificates(evidence: Evidence) -> list[str]:
 
 
 def make_row(key: Examined) -> protocol.FactsRow:
-    """What the controller decides by."""
+    """Return the facts about a key from which the controller decides whether to archive it."""
     row: protocol.FactsRow = {
         "key": key.item["key"],
         "usage": key.usage or key.item["usage"],
@@ -162,7 +163,7 @@ def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
 
 
 def _describe_mark(key: Examined) -> protocol.UnmarkedRefusal:
-    """For a key that is refused because its token allows it everything: the class of its refusal without that."""
+    """If a key is refused because its token permits every operation, return the refusal that would remain otherwise."""
     if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
         return {}
     refusal = eligibility.judge_without_mark(key.evidence)

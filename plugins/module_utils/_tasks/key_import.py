@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Import a directory of PKCS#12 files: the host's half. It only reads them, and no password leaves the host.
+"""The host side of key_import. It only reads the PKCS#12 files, and no password leaves the host.
 
-- ``plan``: all files are divided into groups (import_plan.py).
-- ``facts``, ``seal``, ``prove``, ``receipt``: the steps of key_archive.py, for the groups that the controller relays.
+- ``plan``: Divide all files into groups (import_plan.py).
+- ``facts``, ``seal``, ``prove``, ``receipt``: The steps of key_archive.py, for the groups that the controller sends.
 
 Each process decrypts, evaluates and seals its own groups, so no private key passes between processes.
 """
@@ -41,14 +41,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
 
-#: Groups that one process takes at a time.
+#: The number of file groups that one process takes at a time.
 _AT_ONCE = 16
 
 _ResultT = TypeVar("_ResultT")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Run the requested step of importing a directory of PKCS#12 files."""
     if task.step not in (protocol.PLAN.name, protocol.FACTS.name, protocol.SEAL.name, protocol.PROVE.name):
         return key_archive.store_receipts(task)
 
@@ -67,6 +67,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _plan(source: Archive) -> FlowResult[protocol.PlanReply, None]:
+    """Divide the listed files into groups that share keys, and report them with the names of the unlisted files."""
     groups, warnings = import_plan.make_groups(source)
     unlisted = [reading.show(name) for name in source.unlisted]
     relay = protocol.PlanReply(state=source.state, groups=groups, unlisted=unlisted)
@@ -74,7 +75,7 @@ def _plan(source: Archive) -> FlowResult[protocol.PlanReply, None]:
 
 
 def _gather_facts(task: HostTask[protocol.Options], source: Archive) -> FlowResult[FactsReply, protocol.FactsRow]:
-    """A row for each key in each file, and for each file without a key."""
+    """Examine a batch of files, and return a row for each key in each file, and for each file without a key."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.FACTS)
 
@@ -110,6 +111,7 @@ def _examine_groups(
 
 
 def _seal(task: HostTask[protocol.Options], source: Archive) -> FlowResult[SealReply, None]:
+    """Evaluate the requested keys again, seal them to the recovery groups, and answer their possession challenges."""
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.SEAL)
@@ -139,6 +141,7 @@ def _seal(task: HostTask[protocol.Options], source: Archive) -> FlowResult[SealR
 
 
 def _prove(task: HostTask[protocol.Options], source: Archive) -> FlowResult[ProveReply, None]:
+    """Sign a proof of possession with each requested signing key, for the signing register."""
     request = task.read_relay(protocol.PROVE)
     key_ids = frozenset(request["key_ids"])
     lines = frozenset(request["lines"])
@@ -161,6 +164,7 @@ def _prove(task: HostTask[protocol.Options], source: Archive) -> FlowResult[Prov
 def _work(
     process_chunk: Callable[[list[protocol.FileGroup]], _ResultT], groups: list[protocol.FileGroup]
 ) -> Iterator[_ResultT]:
+    """Apply a function to chunks of the file groups on all cores, and return its results in order."""
 
     def process_chunk_at(start: int) -> _ResultT:
         return process_chunk(groups[start : start + _AT_ONCE])
@@ -170,10 +174,12 @@ def _work(
 
 
 def _make_row(source: Archive, line: int, problem: KeyopsError | None) -> protocol.FileRow:
+    """Return the line number, name and error of a listed file, for the controller."""
     return {"line": line, "file": source.show(line), "error": key_archive.describe_error(problem)}
 
 
 def _make_key_row(source: Archive, key: imported_keys.ImportedKey) -> protocol.KeyRow:
+    """Return the facts about a key, its file, its certificates and its owner, for the controller."""
     key_facts = key_archive.make_row(key.examined)
     file_facts = _make_row(source, key.line, key.problem)
     certificate_facts = imported_keys.describe_key(key)

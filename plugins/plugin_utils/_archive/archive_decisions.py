@@ -2,22 +2,23 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What key_archive does with each key, by what the host, the vault, the options and the policy say.
+"""Decide what key_archive does with each key, from the host's facts, the vault's facts, the options and the policy.
 
-What refuses the whole task is in key_archive.py: an agent's own key, and the policy's rules for recovery groups.
+The checks that refuse the whole task are in key_archive.py: an agent's own key, and the policy's rules for recovery
+groups.
 
-Nothing in this file asks a vault or a host. ``decide`` gets the answers of both, and applies the first of these
-rules that fits:
+Nothing in this file calls a vault or a host. ``decide`` gets the facts of both, and applies the first rule that
+matches:
 
-1. A key that belongs on the host and is missing is lost.
-2. The host has refused it, the vault knows that it signs, or has frozen or destroyed it, or the policy forbids its
-   archive: refused.
-   If the vault has an archive of a key that turns out to sign, that is an alarm. A token that merely allows
-   the key everything does not show that.
-3. An archive of this host, with the same owner, usage, groups and all certificates: it is archived.
-4. This host's archive only lacks a certificate: it gets a new revision, and is not sealed again.
-5. It would have to be archived again, and its token does not give it out any more: refused.
-6. It is to be sealed.
+1. A key that is expected on the host and is missing is lost.
+2. A key is refused if the host has refused it, if the vault knows that it signs, has frozen it or has destroyed its
+   archive, or if the policy forbids archiving it. If the vault has an archive of a key that turns out to sign, that is
+   an alarm. A token that merely permits every operation does not show that the key signs.
+3. A key is already archived if the archive in the host's receipt has the same owner, usage and groups, and all
+   certificates.
+4. If this host's archive only lacks a certificate, it gets a new revision, and the key is not sealed again.
+5. A key is refused if it would have to be archived again, and its token no longer wraps it.
+6. Any other key is sealed.
 
 If the handover to a new agent was declined, an archived key keeps its groups in rules 3 and 4. If it would be sealed
 again for another reason, it is refused.
@@ -44,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import d
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
 
-#: Refusals that show that a key signs, or may.
+#: The class names of the refusals which show that a key signs, or may sign.
 SIGNS = frozenset(
     refusal.__name__
     for refusal in (
@@ -74,13 +75,12 @@ class ExistingKeyFacts(TypedDict):
 
 @dataclass(frozen=True)
 class Terms:
-    """What the task and its policy want of every archive.
+    """What the task and its policy require of every archive.
 
     Attributes:
-        key_owner, groups: of the task.
-        forbidden: the policy's refusal for a usage, or None; None where the task has no policy.
-        host: the task's. Only the host that has proved possession of a key may add certificates to its archive.
-        declined: by agent ID, a sentence about each agent whose handover was declined.
+        forbidden: A function that returns the policy's refusal for a usage, if any. None if the task has no policy.
+        host: The task's host. Only the host that has proved possession of a key may add certificates to its archive.
+        declined: By agent ID, a sentence about each agent whose handover was declined.
     """
 
     key_owner: str
@@ -95,16 +95,16 @@ class Decision:
     """What happens to one item of ``keys``.
 
     Attributes:
-        index: its place in ``keys``.
-        row: the host's facts about it.
-        state: ``lost``, ``refused``, ``archived``, or ``seal`` for a key that is to be archived. In check mode this may
-            be a key that an earlier task of the same run would have made.
-        refusal: class and message, when it is refused.
-        is_alarm: it is refused because it signs, and the vault has an archive of it.
-        revision: the archive, when there is one; with ``seal``, one that only lacks certificates.
-        certificates: DER of the certificates that the record is to have.
-        outdated: what this host's archive of the key has otherwise than it is wanted now; empty when there is none.
-        key_owner: whom the record is to name.
+        index: The item's index in ``keys``.
+        row: The host's facts about the key.
+        state: ``lost``, ``refused``, ``archived``, or ``seal`` for a key that is to be archived. In check mode, that
+            may be a key that an earlier task of the same run would have generated.
+        refusal: The class and message of the error, if the key is refused.
+        is_alarm: Whether the key is refused because it signs, and the vault already has an archive of it.
+        revision: The key's archive record, if there is one. With ``seal``, it is one that only lacks certificates.
+        certificates: The DER certificates that the record must contain.
+        outdated: The settings in which this host's archive differs from the desired one; empty without an archive.
+        key_owner: The owner that the record must name.
     """
 
     index: int
@@ -134,12 +134,12 @@ def decide(
     spec: Terms,
     owners: Mapping[str, str] | None = None,
 ) -> list[Decision]:
-    """What happens to each key, in the order of ``rows``.
+    """Decide whether each key is lost, refused, already archived or to be sealed, in the order of ``rows``.
 
     Args:
-        rows: the host's facts about each.
-        certificates: by key ID.
-        owners: by key ID, instead of the one owner in ``terms``.
+        rows: The host's facts about each key.
+        certificates: The DER certificates, by key ID.
+        owners: The owners by key ID, which replace the single owner in ``spec``.
     """
     decisions = []
     for index, row in enumerate(rows):
@@ -153,6 +153,7 @@ def decide(
 def _decide(
     index: int, row: FactsRow, certificates: Mapping[str, tuple[bytes, ...]], vault_facts: KeysInVault, spec: Terms
 ) -> Decision:
+    """Decide whether one key is lost, refused, already archived or to be sealed."""
     key_id = row["key_id"]
     if row["lost"]:  # 1
         return Decision(index, row, "lost")
@@ -206,7 +207,7 @@ def _compare_with_archives(desired: Decision, vault_facts: KeysInVault, spec: Te
 
 
 def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection[str]) -> list[str]:
-    """Return those of the agents whom no revision of an archived key names; none for a new key."""
+    """Return the given agent IDs that no revision of the key's archive record names; none if it has no record."""
     if not agent_ids:
         return []
     revisions = vault_facts.records(key_id)
@@ -217,7 +218,7 @@ def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection
 
 
 def to_seal(decisions: Iterable[Decision]) -> list[Decision]:
-    """The keys to seal, each once: a key may be in several PKCS#12 files, which were judged alike."""
+    """Return the decisions to seal an existing key, one per key: copies in several PKCS#12 files are decided alike."""
     first_by_key_id: dict[str, Decision] = {}
     for decision in decisions:
         if decision.state == "seal" and decision.row["key_id"]:
@@ -226,7 +227,7 @@ def to_seal(decisions: Iterable[Decision]) -> list[Decision]:
 
 
 def list_to_register(decisions: Iterable[Decision], vault_facts: KeysInVault) -> list[Decision]:
-    """Return the refused keys that the signing register must remember, each once.
+    """Return the refused keys that must be added to the signing register, each once.
 
     An archived key is left out: it raises an alarm, and forged evidence must not freeze it. A key type that can only
     sign is refused everywhere without the register.
@@ -243,7 +244,7 @@ def list_to_register(decisions: Iterable[Decision], vault_facts: KeysInVault) ->
 
 
 def list_unsound(decisions: Iterable[Decision], vault_facts: KeysInVault) -> list[RecordProblem]:
-    """The objects among the records of these keys that are none; those of refused keys are in nobody's way."""
+    """Return the invalid archive records of these keys, except those of refused keys, which affect nothing."""
     problems = []
     visited_key_ids = set()
     for decision in decisions:
@@ -257,6 +258,7 @@ def list_unsound(decisions: Iterable[Decision], vault_facts: KeysInVault) -> lis
 
 
 def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None:
+    """Return a refusal if the key's archive was destroyed, or the key is registered as signing or is frozen."""
     if key_id in vault_facts.destroyed:
         return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
     try:
@@ -267,7 +269,7 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None
 
 
 def _refuse(decision: Decision, vault_facts: KeysInVault) -> Decision:
-    """The refusal of a key, with what follows if the vault has an archive of it."""
+    """Add an alarm or advice to the refusal of a key if the vault already has an archive of that key."""
     refusal = decision.refusal
     if refusal is None or not decision.row["key_id"] or not vault_facts.records(decision.key_id):
         return decision
@@ -275,7 +277,7 @@ def _refuse(decision: Decision, vault_facts: KeysInVault) -> Decision:
     # A token that permits every operation is no evidence of signing; only the remaining refusal counts.
     refusal_class = decision.row.get("without_mark", refusal["class"])
     if refusal_class in SIGNS:
-        # Evidence may be forged, so it alarms and freezes nothing.
+        # Evidence may be forged, so it raises an alarm but freezes nothing.
         advice = (
             " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it "
             "is genuine, revoke the key's certificates and generate a new key: its signatures can no longer be "
@@ -290,10 +292,10 @@ def _refuse(decision: Decision, vault_facts: KeysInVault) -> Decision:
 
 
 def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
-    """The refusal of a key with a receipt that would have to come out of its token again, and does not.
+    """Return the refusal of a key with a receipt that must be archived again, but that its token no longer wraps.
 
     Args:
-        has_archive: the vault has one of this key; else it is another vault than the one of the receipt.
+        has_archive: Whether the vault has an archive of the key. If not, the receipt is from another vault.
     """
     if not has_archive:
         return {"class": _errors.NotWrappable.__name__, "message": reason}
@@ -308,7 +310,7 @@ def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
 
 
 def _list_differences(archive: Record, desired: Decision, spec: Terms) -> tuple[str, ...]:
-    """What an archive has otherwise than it is wanted now, by the names of options and results."""
+    """Return the names of the options in which an archive record differs from the desired state."""
     differences = []
     if archive.key_owner != spec.key_owner:
         differences.append("key_owner")
@@ -322,9 +324,10 @@ def _list_differences(archive: Record, desired: Decision, spec: Terms) -> tuple[
 
 
 def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
-    """What makes two lists of groups the same, in whatever terms, whether from a record or from the options.
+    """Return a sorted form of recovery groups, in which those of a record and of the options can be compared.
 
-    Only for a key from a token (``wrapping``) do the wrapping certificates matter.
+    Args:
+        wrapping: The wrapping mechanism of a key from a token. Only for such a key do wrapping certificates matter.
     """
     normalized: list[tuple[object, ...]] = []
     for group in groups:
@@ -334,6 +337,7 @@ def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) 
 
 
 def _identify(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
+    """Return an agent's name and certificates, with the wrapping certificate only for a key from a token."""
     identity = (agent.name, agent.encryption_certificate, agent.signing_certificate)
     if wrapping:
         return (*identity, agent.wrapping_certificate)

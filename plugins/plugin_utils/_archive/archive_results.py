@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The result of key_archive, from its decisions and the records that it wrote."""
+"""Build the result of key_archive from its decisions and the records that it wrote."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
 
-#: Keys that a warning names.
+#: The maximum number of keys that a warning names.
 _NAMED = 5
 
 
 def describe_skipped(refused: list[Decision]) -> str:
-    """The warning about refused keys in a task that goes on without them."""
+    """Return the warning about refused keys, for a task that continues without them."""
     named = ", ".join(f"{decision.row['key']} ({name_class(decision)})" for decision in refused[:_NAMED])
     if len(refused) > _NAMED:
         named += f" and {len(refused) - _NAMED} more"
@@ -30,7 +30,7 @@ def describe_refused_predecessor(decision: Decision) -> str:
 
 
 def name_class(decision: Decision) -> str:
-    """The error class of a refusal."""
+    """Return the name of the error class with which a key was refused, or an empty string."""
     return str(decision.refusal["class"]) if decision.refusal else ""
 
 
@@ -39,7 +39,7 @@ def _get_reason(decision: Decision) -> str:
 
 
 def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> TaskResult:
-    """The failed result when a refusal is to fail the task: nothing was archived, and every refusal is named."""
+    """Return the result of a task that fails because keys were refused. It names every refusal."""
     classes = sorted({name_class(decision) for decision in refused})
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_reason(decision)}" for decision in refused)
@@ -58,7 +58,11 @@ def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> T
 
 
 def make_result(decisions: list[Decision], written: dict[str, Record]) -> TaskResult:
-    """A row for each key, and a diff for those that changed."""
+    """Return the task's result, with a row for each key and a diff for each changed archive.
+
+    Args:
+        written: The records that the task has stored, by key ID.
+    """
     rows = []
     diffs = []
     for decision in decisions:
@@ -71,14 +75,15 @@ def make_result(decisions: list[Decision], written: dict[str, Record]) -> TaskRe
 
 
 def _name_state(decision: Decision) -> str:
+    """Return the ``state`` that the module reports for a key."""
     if decision.state != "seal":
         return decision.state
-    # Nothing says yet what a coming key without a usage will be for, so nothing is promised.
+    # In check mode, a key that does not exist yet and has no declared usage may still be refused.
     return "archived" if decision.row["usage"] else "unknown"
 
 
 def _make_item(decision: Decision, state: str, revision: Record | None = None, changed: bool = False) -> Row:
-    """One item of the module's results."""
+    """Return the item of the module's ``results`` for one key."""
     return {
         "key": decision.row["key"],
         "key_id": decision.row["key_id"],
@@ -94,7 +99,7 @@ def _make_item(decision: Decision, state: str, revision: Record | None = None, c
 
 
 def _diff(row: Row, outdated: tuple[str, ...]) -> Diff:
-    """A key's archive before and after; where there was one, with what it has otherwise than it is wanted."""
+    """Return the Ansible diff of a key's archive. ``outdated`` names the settings in which an earlier one differed."""
     title = f"{row['key']} (archive)"
     before: dict[str, object] = {"archived": False}
     if outdated:

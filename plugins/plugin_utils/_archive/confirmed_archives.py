@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault must have before a key is certified or activated. Removing one takes more (removal_check.py).
+"""Confirm that a key is archived, before it is certified or activated. Removing a key takes more (removal_check.py).
 
-Invariant: an archive is confirmed only when a recovery would take it. Its record is sound, and no freeze keeps it shut.
-Agents enough for a quorum have certificates that can be read. The sealed key and every share are whole, and are for the
-groups and agents that the record names. Ciphertext shows no more; what is in it, only m agents can say.
+Invariant: an archive is confirmed only if a recovery would accept it. Its record is valid, and no freeze blocks it.
+Enough agents for a quorum have readable certificates. The sealed key and every share are intact, and are addressed to
+the groups and agents that the record names. Ciphertext shows no more: only a quorum can verify its content.
 """
 
 from __future__ import annotations
@@ -26,18 +26,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class ConfirmedArchives:
-    """What the vault would give back of some keys.
+    """The archives of some keys that could be recovered from the vault.
 
     Attributes:
-        frozen: by key ID; freezes that a quorum has lifted for some revisions are among them.
-        revisions: by key ID and sealed key, the revisions that a recovery would take.
+        frozen: The frozen keys by key ID, including those that a quorum has unfrozen for only some revisions.
+        revisions: By key ID and digest of the sealed key, the revisions that a recovery would accept.
     """
 
     frozen: Mapping[str, freezes.Frozen]
     revisions: Mapping[tuple[str, str | None], list[Record]] = field(repr=False)
 
     def include(self, key_id: str, sealed_key: str | None) -> bool:
-        """Whether the archive that a host's receipt names is one of them."""
+        """Return whether the archive that a host's receipt names is confirmed as recoverable."""
         return (key_id, sealed_key) in self.revisions
 
 
@@ -46,10 +46,10 @@ def read(
     key_ids: Iterable[str],
     revisions_by_key: Mapping[str, Iterable[records.RevisionOrProblem]] | None = None,
 ) -> ConfirmedArchives:
-    """The confirmed archives of these keys.
+    """Return the archives of these keys that are intact, are not frozen, and could be recovered.
 
     Args:
-        series: the revisions of the keys, from ``records.walk``, where they were read already.
+        revisions_by_key: The result of ``records.walk`` for these keys, if the caller already has it.
     """
     key_ids = list(key_ids)
     if revisions_by_key is None:
@@ -67,11 +67,12 @@ def read(
 
 
 def confirm(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
-    """Key ID and sealed key of every archive among these revisions that a recovery would take."""
+    """Return the key ID and the sealed key's digest of each of these revisions that a recovery would accept."""
     return {(revision.key_id, revision.sealed_key) for revision in _list_confirmed(vault, usable)}
 
 
 def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> list[Record]:
+    """Return the valid revisions whose agents could form a quorum, and whose sealed key and shares are intact."""
     candidates = [revision for revision in records.list_valid(usable) if revisions.has_quorum(revision)]
     object_paths: list[str] = []
     for revision in candidates:
@@ -91,7 +92,7 @@ def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -
 
 
 def _is_whole(revision: Record, objects: Mapping[str, bytes]) -> bool:
-    """Whether the sealed key and all shares exist, each with the digest that is its name."""
+    """Return whether the sealed key and all shares exist, and each matches the digest in its path."""
     for path in records.parts_of(revision):
         if path not in objects:
             return False
@@ -102,15 +103,15 @@ def _is_whole(revision: Record, objects: Mapping[str, bytes]) -> bool:
 
 
 def _has_layer(content: bytes) -> bool:
-    """Whether it is a share in a post-quantum layer, of which only its agent sees more."""
-    # Not at the top: only a share that has not its own digest gets here.
+    """Return whether this is a share inside a post-quantum encryption layer, which only its agent can inspect."""
+    # Imported here, because the post-quantum modules take about 30 ms to load, and most shares have no such layer.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 
     return post_quantum_layer_open.is_layer(content)
 
 
 def _fits_its_agents(revision: Record, objects: Mapping[str, bytes]) -> bool:
-    """Whether the recipients that these messages name in clear are those of the record."""
+    """Return whether the sealed key and the shares name the record's groups and agents as their CMS recipients."""
     sealed_key = objects[paths.sealed_key(revision.sealed_key)]
     for group in revision.groups:
         if bytes.fromhex(group.kek_id) not in sealed_key:
@@ -124,6 +125,6 @@ def _fits_its_agents(revision: Record, objects: Mapping[str, bytes]) -> bool:
 
 
 def _read_recipient(certificate: bytes) -> bytes:
-    """The issuerAndSerialNumber (RFC 5652 section 10.2.4) that a message to this certificate names."""
+    """Return the DER issuerAndSerialNumber (RFC 5652 section 10.2.4) that a CMS message to this certificate names."""
     issuer, serial, _public_key = cms_parts.read_certificate_parts(certificate)
     return der.write(der.SEQUENCE, issuer, serial)

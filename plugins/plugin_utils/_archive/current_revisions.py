@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which revisions are in use: those that are neither superseded (_membership/successions.py) nor retired."""
+"""Find the current revisions of archive records: those that are neither superseded nor retired.
+
+A revision is superseded when its agents have handed their shares over to successors (_membership/successions.py).
+"""
 
 from __future__ import annotations
 
@@ -22,27 +25,27 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Keys whose records are read at once.
+#: The number of keys whose records are read at once.
 _KEYS = 256
 
 
 def read_present(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]]:
-    """The sound revisions of these keys that no succession has superseded."""
+    """Return the valid revisions of these keys' records that are neither superseded by a handover nor retired."""
     _valid, current = read_revisions(vault, key_ids)
     return current
 
 
 def read_revisions(vault: Vault, key_ids: Iterable[str]) -> tuple[Sound, Sound]:
-    """All sound revisions of these keys; and those of them that no succession has superseded."""
+    """Return all valid revisions of these keys' records, and separately those not superseded or retired."""
     valid = records.read_valid(vault, key_ids)
     superseded = find_superseded(vault, valid)
     return valid, _exclude_superseded(valid, superseded)
 
 
 def walk_present(vault: Vault) -> Iterator[tuple[Sound, Sound]]:
-    """The sound revisions of all keys, some keys at a time; and those of them that are in use.
+    """Yield, for one batch of the vault's keys at a time, all valid revisions and separately the current ones.
 
-    Not in use is what a succession has superseded, and every revision of a destroyed archive.
+    A revision is not current if a handover has superseded it, if it was retired, or if its archive was destroyed.
     """
     listing = records.list_objects(vault)
     statements: dict[successions.Pair, list[bytes]] = {}
@@ -67,10 +70,10 @@ def find_superseded(
     valid: Mapping[str, Sequence[Record]],
     statements: dict[successions.Pair, list[bytes]] | None = None,
 ) -> dict[str, frozenset[int]]:
-    """By key ID, the numbers of the revisions that a succession has superseded, or that were retired.
+    """Return, by key ID, the numbers of the revisions that a handover has superseded or that were retired.
 
     Args:
-        statements: those that are known; what is read is added.
+        statements: A cache of the agents' succession statements. Those that are read from the vault are added.
     """
     if statements is None:
         statements = {}
@@ -90,7 +93,7 @@ def find_superseded(
 
 
 def read_statements(vault: Vault, pairs: Iterable[successions.Pair]) -> dict[successions.Pair, list[bytes]]:
-    """What agents have said about who follows whom."""
+    """Return the signed statements in which agents name a successor, for each pair of successor ID and agent ID."""
     pairs_by_name = {f"{successor_id}/{agent_id}": (successor_id, agent_id) for successor_id, agent_id in pairs}
 
     def build_path(name: str, number: int) -> str:

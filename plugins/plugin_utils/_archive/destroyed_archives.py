@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys whose archive was destroyed by a decision of their agents.
+"""Track the keys whose archive was destroyed by a decision of their agents.
 
-Whoever destroys marks the key first. A mark alone does not say that the archive is gone: a hold may have come in time.
-So a key counts as destroyed when it is marked and none of its sealed keys is left. No later hold changes that.
+A key is marked before its archive is destroyed. The marker alone does not prove the destruction, because a legal hold
+may have arrived in time. A key therefore counts as destroyed if it is marked and none of its sealed keys is left. No
+later hold changes that.
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _DESTROYED = "keyops-destroyed/1"
 _MARKER_FIELDS = {"key_id": str, "decision_id": str, "created": str}
-#: Why such a key is refused.
+#: The reason for refusing a key whose archive was destroyed.
 EXPLANATION = (
     "its agents have decided to destroy its archive, so it cannot be recovered or archived again. Generate a new key"
 )
 
 
 def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
-    """Mark keys whose archive is about to be destroyed."""
+    """Store a marker in the vault for each key whose archive is about to be destroyed."""
     common = {"format": _DESTROYED, "decision_id": decision_id, "created": times.write_time(times.now())}
     markers = {}
     for key_id in key_ids:
@@ -40,7 +41,7 @@ def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
 
 
 def find_marked(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """Those of the keys that somebody has begun to destroy."""
+    """Return the given key IDs for which the destruction of the archive has begun."""
     key_ids_by_path = {paths.destroyed(key_id): key_id for key_id in key_ids}
     if not key_ids_by_path:
         return frozenset()
@@ -52,7 +53,7 @@ def find_marked(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 
 
 def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """Those of the keys whose archive was destroyed."""
+    """Return the given key IDs whose archive was destroyed."""
     marked = find_marked(vault, key_ids)
     if not marked:
         return marked
@@ -66,7 +67,7 @@ def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 
 
 def read_marks(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """By key ID, the decision that its mark names."""
+    """Return, by key ID, the ID of the quorum's decision under which the destruction of the key's archive began."""
     marker_paths = [paths.destroyed(key_id) for key_id in find_marked(vault, key_ids)]
     decision_ids = {}
     for path, content in vault.read(marker_paths).items():
@@ -78,7 +79,7 @@ def read_marks(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def refuse(destroyed: Iterable[str]) -> None:
-    """Raise DestroyedRefused unless there is no such key."""
+    """Raise DestroyedRefused if there is any key ID in ``destroyed``."""
     key_ids = sorted(destroyed)
     if key_ids:
         raise DestroyedRefused(f"key {key_ids[0]}: {EXPLANATION} ({len(key_ids)} such keys)")

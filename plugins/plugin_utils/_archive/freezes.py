@@ -2,13 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Freezes: keys whose archive must not be used, because the vault holds evidence that they signed.
+"""Freeze keys whose archive must not be used, because the vault holds evidence that they have signed.
 
-A key is frozen when there is any object under its name. One that cannot be read counts too: otherwise whoever can
-corrupt or misname an object could thaw a key, while a wrong freeze only delays until a quorum lifts it.
+A key is frozen if any freeze object exists under its ID. An unreadable object counts too. Otherwise an attacker who can
+corrupt or misname an object could unfreeze a key, whereas a wrong freeze only causes a delay until a quorum unfreezes
+the key.
 
-A quorum of agents lifts all freezes of a key as they stand (_statements/lift_statement.py), for those revisions of its
-record that name them; one more freeze, and all hold again. Against the vault itself freezes are advisory.
+A quorum of agents unfreezes a key by approving its current set of freezes (_statements/lift_statement.py). That applies
+to the revisions of the key's record that name these agents. One more freeze puts all freezes back in force. Freezes do
+not protect against the vault itself.
 """
 
 from __future__ import annotations
@@ -34,20 +36,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: The revisions of some keys, from ``records.walk``.
+#: The revisions of some keys by key ID, as ``records.walk`` returns them.
 Walked = Mapping[str, Iterable[records.RevisionOrProblem]]
-#: Lifts of one agent that are looked at: each mends the one before.
+#: The number of unfreeze approvals that are read for each agent. A later one replaces an invalid earlier one.
 MOST_LIFTS = 4
 
 
 @dataclass(frozen=True)
 class Frozen:
-    """A key with freezes that are not lifted for every revision of its record.
+    """A key that has freezes, and has not been unfrozen for every revision of its record.
 
     Attributes:
-        first: its first freeze.
-        freeze_id: the name of all its freezes as they stand, which a lift names.
-        lifted_for: numbers of the revisions for which a quorum has lifted them.
+        first: The key's first freeze.
+        freeze_id: The ID of the key's current set of freezes, which an unfreeze approval names.
+        lifted_for: The numbers of the revisions for which a quorum has unfrozen the key.
     """
 
     first: Freeze
@@ -56,12 +58,15 @@ class Frozen:
 
     @property
     def reason(self) -> str:
-        """Why it is frozen."""
+        """The reason for the key's first freeze."""
         return self.first.reason
 
 
 def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ()) -> Freeze:
-    """Freeze a key; the same reason and evidence are not stored twice, so what was lifted stays lifted."""
+    """Store and return a freeze, which blocks the recovery of a key.
+
+    The same reason and evidence are not stored twice, so a key that was unfrozen stays unfrozen.
+    """
     new_freeze = Freeze(check_digest(key_id), 1, reason, tuple(evidence), times.write_time(times.now()))
     contents = read_contents(vault, [key_id])[key_id]
     for number, content in enumerate(contents, start=1):
@@ -77,7 +82,7 @@ def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ())
 
 
 def read_evidence(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
-    """The evidence of all freezes of each key, held or lifted."""
+    """Return the evidence in all freezes of each key, whether or not the key has been unfrozen."""
     evidence: dict[str, list[str]] = {}
     for key_id, contents in read_contents(vault, key_ids).items():
         evidence[key_id] = []
@@ -87,15 +92,15 @@ def read_evidence(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
 
 
 def read_contents(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
-    """The bytes of every freeze of every key, oldest first."""
+    """Return the stored bytes of each key's freezes, oldest first."""
     return numbered.read(vault, paths.freeze, key_ids)
 
 
 def find_frozen(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked | None = None) -> dict[str, Frozen]:
-    """Those of ``key_ids`` that are frozen, each with the revisions for which that is lifted, if there are any.
+    """Return the given keys that are frozen, including those that a quorum has unfrozen for only some revisions.
 
     Args:
-        walked: the revisions of these keys, where they were read already.
+        revisions_by_key: The revisions of these keys, if the caller has already read them.
     """
     return judge_frozen(vault, read_contents(vault, key_ids), revisions_by_key)
 
@@ -103,7 +108,7 @@ def find_frozen(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked |
 def judge_frozen(
     vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: Walked | None = None
 ) -> dict[str, Frozen]:
-    """The same of freezes that were read already, with ``read_contents``."""
+    """Return the keys that are frozen for at least one revision, given their freezes from ``read_contents``."""
     freeze_ids = {}
     for key_id, contents in contents_by_key.items():
         if contents:
@@ -127,13 +132,17 @@ def judge_frozen(
 
 
 def find_closed(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked | None = None) -> dict[str, Frozen]:
-    """Those of ``key_ids`` that are frozen and of which nothing was lifted; ``walked`` as for ``find_frozen``."""
+    """Return the given keys that are frozen and have not been unfrozen for any revision.
+
+    Args:
+        revisions_by_key: The revisions of these keys, if the caller has already read them.
+    """
     frozen = find_frozen(vault, key_ids, revisions_by_key)
     return {key_id: frozen_key for key_id, frozen_key in frozen.items() if not frozen_key.lifted_for}
 
 
 def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Frozen | None) -> list[Record]:
-    """The sound revisions that may be used: all of a key that is not frozen, else those for which that is lifted."""
+    """Return a key's valid revisions; if the key is frozen, only those for which a quorum has unfrozen it."""
     valid = records.list_valid(revisions)
     if frozen_key is None:
         return valid
@@ -143,11 +152,13 @@ def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Froz
 def read_lifts(
     vault: Vault, freeze_ids: Mapping[str, str], agent_ids: Mapping[str, Iterable[str]]
 ) -> dict[str, dict[str, list[bytes]]]:
-    """Per key ID and agent ID the envelopes of lifts, oldest first and unverified, in one bulk read.
+    """Return the agents' signed unfreeze approvals by key ID and agent ID, oldest first and unverified.
+
+    All approvals are read in one request.
 
     Args:
-        freeze_ids: by key ID.
-        agents: agent IDs by key ID.
+        freeze_ids: By key ID, the ID of the key's current set of freezes.
+        agent_ids: By key ID, the agents whose approvals are read.
     """
     key_and_agent_by_path = {}
     for key_id, agent_ids_of_key in agent_ids.items():
@@ -165,6 +176,7 @@ def read_lifts(
 
 
 def _walk(vault: Vault, key_ids: Iterable[str]) -> Walked:
+    """Return the revisions of these keys' records, or none if the credential may not read them."""
     try:
         return records.walk(vault, key_ids)
     except VaultForbidden:
@@ -173,12 +185,14 @@ def _walk(vault: Vault, key_ids: Iterable[str]) -> Walked:
 
 
 def _list_sound(revisions_by_key: Walked, key_ids: Iterable[str]) -> dict[str, list[Record]]:
+    """Return the valid revisions of each of these keys; a key without an entry has none."""
     return {key_id: records.list_valid(revisions_by_key.get(key_id, ())) for key_id in key_ids}
 
 
 def _find_lifted_revisions(
     vault: Vault, freeze_ids: Mapping[str, str], valid: Mapping[str, Sequence[Record]]
 ) -> dict[str, frozenset[int]]:
+    """Read the unfreeze approvals, and return by key ID the numbers of the revisions that a quorum has unfrozen."""
     agent_ids = {key_id: agents_of(revisions) for key_id, revisions in valid.items()}
     try:
         approvals = read_lifts(vault, freeze_ids, agent_ids)
@@ -195,20 +209,21 @@ def _find_lifted_revisions(
 
 
 def agents_of(revisions: Iterable[Record]) -> set[str]:
-    """The agent IDs in these revisions."""
+    """Return the IDs of all recovery agents that these revisions name."""
     return {agent.agent_id for agent in records.list_agents(revisions)}
 
 
 def find_lifted_revisions(valid: Sequence[Record], poll: Poll, superseded: Collection[int]) -> frozenset[int]:
-    """Numbers of the revisions for which the quorum of one group has lifted these freezes.
+    """Return the numbers of a frozen key's revisions for which the quorum of one group has approved unfreezing.
 
-    Several revisions of one sealed key are lifted together or not at all: else a copy of a revision, with other
-    people's certificates in it, would be lifted by them and opened with the shares of the genuine one. A revision whose
-    agents could never agree opens nothing, so it holds no other back. Neither does one whose agents have handed their
-    places over (successions.py).
+    The revisions of one sealed key are unfrozen together or not at all. Otherwise attackers could copy a revision with
+    their own certificates, unfreeze the copy, and recover the key with the shares of the genuine revision. A revision
+    whose agents could never form a quorum recovers nothing, so it blocks no other. Neither does one whose agents have
+    handed their shares over (successions.py).
 
     Args:
-        superseded: numbers of those.
+        poll: The agents' unfreeze approvals.
+        superseded: The numbers of the revisions that were handed over or retired.
     """
     approved = set()
     for revision in valid:
@@ -228,10 +243,10 @@ def find_lifted_revisions(valid: Sequence[Record], poll: Poll, superseded: Colle
 
 
 def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
-    """Freeze keys that are both archived and registered as signing, write the alarm, and raise.
+    """Record an alarm for keys that are both archived and registered as signing, and freeze those with a valid proof.
 
     Raises:
-        SigningRegisterRefused: always.
+        SigningRegisterRefused: Always.
     """
     reason = "archived, and registered as a signing key"
     for key_id in sorted(signing_register.find_proven(vault, key_ids)):

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a host says of its own keys, in a log that others read.
+"""Label the unverified claims that a host makes about keys in the shared event log.
 
-A host can say of any key that it has done something with it. It is believed of a key that it has archived, or that has
-proven to sign when this host registered it. Of any other key, the event says whose word it is.
+A host can claim to have done something with any key. The claim is believed for a key that the host has archived, or has
+added to the signing register with a proof of possession. For any other key, the event attributes the claim to the host.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def list_event_keys(
     vault: Vault, host: str, keys: Sequence[tuple[str, str]], revisions_by_key: Walked | None = None
 ) -> list[tuple[str, str]]:
-    """The pairs of an event of this host, key ID and what the host says of the key, in the order of ``keys``."""
+    """Return the pairs of key ID and text for a log event, labelling as a claim each text about another host's key.
+
+    A key is the host's own if the host has archived or registered it. The order of ``keys`` is kept.
+    """
     key_ids = [key_id for key_id, _text in keys]
     own_key_ids = find_keys_of_host(vault, host, key_ids, revisions_by_key)
 
@@ -34,17 +37,17 @@ def list_event_keys(
 
 
 def mark_claim(text: str) -> str:
-    """The words of an event about a key that the vault does not know as this host's."""
+    """Label a log event's text as the host's unverified claim."""
     return f"the host says: {text}"
 
 
 def find_keys_of_host(
     vault: Vault, host: str, key_ids: Iterable[str], revisions_by_key: Walked | None = None
 ) -> set[str]:
-    """Those that this host has registered or archived.
+    """Return the given key IDs that this host has archived or has added to the signing register.
 
     Args:
-        walked: the revisions of some keys, where they were read already.
+        revisions_by_key: The revisions of any keys that the caller has already read.
     """
     candidates = sorted(set(key_ids))
     if not candidates:
@@ -64,7 +67,7 @@ def find_keys_of_host(
 
 
 def was_at(vault: Vault, host: str, key_id: str, key: str) -> bool:
-    """Whether the vault knows a key as one that was at this reference, or was generated as a successor there."""
+    """Return whether the vault shows that a key was at the location ``key``, or was generated to replace that key."""
     revisions = records.read_valid(vault, [key_id])[key_id]
     locations = [signing_register.find_place(vault, key_id)]
     for revision in revisions:

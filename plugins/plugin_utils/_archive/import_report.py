@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The report of an import: a CSV row for each key in each file, and for each file without one (windows.md).
+"""Write the report of an import: a CSV row for each key in each file, and for each file without a key (windows.md).
 
-Names come from certificates and from the list, so no cell can begin a formula. Rows are spooled to a temporary file,
-which has only public facts.
+Names come from certificates and from the list, so cells are escaped against spreadsheet formulas. Rows are spooled to a
+temporary file, which contains only public facts.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_arc
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
-#: Also after a spreadsheet has saved the report again.
+#: Matches the beginning of a report, even after a spreadsheet has saved it again.
 _HEADER = re.compile(rb'(?:\xef\xbb\xbf)?"?file"?[,;\t]"?line"?[,;\t]"?state')
-#: A spreadsheet that expects another delimiter begins cells there, too.
+#: Matches where a formula could begin. A spreadsheet that expects another delimiter also begins a cell after that.
 _FORMULA = re.compile(r"""(^|[;,])(?=[\s"]*[=+\-@])""")
 #: The states, and how the summary describes them.
 _STATES = {
@@ -42,7 +42,7 @@ _STATES = {
     "failed": "file(s) or key(s) could not be imported. Keep the old archive for these",
     "skipped": "file(s) not in the list or without a key, used only as evidence",
 }
-#: Rows of each state that the summary names.
+#: By state, the maximum number of rows that the summary names.
 _NAMED = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
 #: The states that fail the task, with their remedies.
 _FAILURES = {
@@ -86,7 +86,7 @@ class _Cells(ReportRow):
 
 @contextlib.contextmanager
 def opened(path: str | None, check_mode: bool) -> Iterator[Report]:
-    """An empty report; raises OptionError before anything is imported if it could not be written."""
+    """Yield an empty import report. Raise OptionError first if the report could not be written to ``path``."""
     if path is not None:
         path = os.path.abspath(path)
         _check_destination(path)
@@ -95,7 +95,10 @@ def opened(path: str | None, check_mode: bool) -> Iterator[Report]:
 
 
 def _check_destination(path: str) -> None:
-    """Only an earlier report is replaced: a mistyped path must not cost the list or a vault."""
+    """Raise OptionError unless the report can be written to this path.
+
+    Only an earlier report is replaced, so that a mistyped path cannot destroy the list or a vault.
+    """
     try:
         with contextlib.suppress(FileNotFoundError), open(path, "rb") as existing:
             beginning = existing.read(64)
@@ -111,7 +114,7 @@ def _check_destination(path: str) -> None:
 
 
 class Report:
-    """The rows so far, and their counts. A key that is in several files has several rows, and counts once."""
+    """The rows of an import so far, and their counts. A key in several files has several rows, and counts once."""
 
     def __init__(self, path: str | None, check_mode: bool, spool: IO[bytes]) -> None:
         self._path = path
@@ -123,7 +126,7 @@ class Report:
         self._owners: set[str] = set()
 
     def add(self, rows: Iterable[ReportRow]) -> None:
-        """The rows of one batch, which has all copies of its keys."""
+        """Append and count the rows of one batch of files. A batch contains all copies of its keys."""
         counted = set()
         for row in rows:
             cells = _describe(row)
@@ -151,7 +154,7 @@ class Report:
             self._named[state].append(show(line))
 
     def finish(self, file_count: int) -> TaskResult:
-        """Write the report, except in check mode; returns the task's result."""
+        """Write the CSV report, except in check mode, and return the task's result."""
         path = None if self._check_mode else self._path
         if path:
             self._spool.seek(0)
@@ -168,6 +171,7 @@ class Report:
         return {"changed": bool(self._new), "counts": counts, "report": path, "lines": lines}
 
     def _summarize(self) -> Iterator[str]:
+        """Yield the lines of the import's summary: the number of keys in each state, and the first rows of each."""
         verb = "would be archived" if self._check_mode else "are archived"
         yield f"{self._counts['archived']} key(s) of {len(self._owners)} owner(s) {verb}, {self._new} of them new"
 
@@ -185,7 +189,7 @@ class Report:
                 yield f"  and {count - len(examples)} more"
 
     def list_warnings(self) -> list[str]:
-        """About keys that only the old archive has, and about owners whose history may be split."""
+        """Return warnings about decryption keys that were not archived, and about owners spelled in several ways."""
         warnings = []
         not_archived = self._counts["dual-use"] + self._counts["refused"]
         if not_archived:
@@ -205,7 +209,7 @@ class Report:
         return warnings
 
     def explain_failure(self) -> str:
-        """Why the import is not complete; empty if it is."""
+        """Return why the import is incomplete, or an empty string if it is complete."""
         causes = []
         for state, text in _FAILURES.items():
             if self._counts[state]:
@@ -214,6 +218,7 @@ class Report:
 
 
 def _describe(row: ReportRow) -> _Cells:
+    """Return a row with the report's columns ``state``, ``error_class`` and ``reason`` added."""
     problem = row["error"] or row.get("refusal")
     error_class = None
     reason = None
@@ -238,6 +243,7 @@ def _describe(row: ReportRow) -> _Cells:
 
 
 def _encode(cells: Iterable[object]) -> bytes:
+    """Encode one CSV line, with an apostrophe before anything that a spreadsheet would evaluate as a formula."""
     escaped = []
     for cell in cells:
         text = "" if cell is None else str(cell)

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An owner's key history: every key that was ever archived for somebody, on whichever host.
+"""Find an owner's key history: every key that was ever archived for that owner, on any host.
 
-Records are claims (see records.py): a false one can add a key ID to the list, and then nobody has a share of it. It
-takes no key away.
+Records are claims (see records.py). A false record can add a key ID to the list, for which no agent then has a share.
+It cannot remove a key from the list.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
-#: Keys whose records are read at once.
+#: The number of keys whose records are read at once.
 _KEYS = 500
 
 
 @dataclass(frozen=True)
 class KeyHistory:
-    """The keys of one owner.
+    """The archived keys of one owner.
 
     Attributes:
-        revisions: of each key, by key ID, sorted.
-        unknown: keys without a sound revision, so nobody knows whose they are.
-        owners: all that the vault has.
+        revisions: The revisions of each key's record, sorted by key ID.
+        unknown: The IDs of the keys without a valid revision, whose owner is therefore unknown.
+        owners: All key owners in the vault.
     """
 
     revisions: Walked = field(repr=False)
@@ -40,15 +40,15 @@ class KeyHistory:
     owners: frozenset[str] = field(default=frozenset(), repr=False)
 
     def explain_unknown(self, key_owner: str) -> str:
-        """The message for an owner without keys."""
+        """Return the error message for an owner without archived keys, which suggests a similar name."""
         nearest = suggest(key_owner, self.owners)
         return f"key_owner: the vault has no key of {key_owner!r}{nearest}; look the owner up with the playbook status"
 
 
 def read(vault: Vault, key_owner: str) -> KeyHistory:
-    """The history of an owner, to which a key belongs when any sound revision names this owner.
+    """Return all archived keys that have a valid revision with this owner.
 
-    All records are read, since nothing in a vault is sorted by owner: some seconds for 10,000 keys.
+    The vault has no index by owner, so all records are read. That takes a few seconds for 10,000 keys.
     """
     own_revisions: dict[str, tuple[records.RevisionOrProblem, ...]] = {}
     without_owner: list[str] = []
@@ -66,11 +66,11 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
 
 
 def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> Walked:
-    """The revisions of the keys that the options ``keys`` or ``key_owner`` name.
+    """Return the record revisions of the keys that the option ``keys`` or ``key_owner`` selects.
 
     Raises:
-        OptionError: both or neither is given.
-        ObjectNotFound: a key or the owner is not in the vault.
+        OptionError: Both options are given, or neither.
+        ObjectNotFound: A key or the owner is not in the vault.
     """
     if bool(key_ids) == bool(key_owner):
         raise OptionError("keys: give either keys or key_owner (all keys of that owner), not both")
@@ -88,5 +88,5 @@ def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | No
 
 
 def owners_of(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:
-    """Of all sound revisions: a later one by another host must not hide a host's own archive."""
+    """Return the owners in all valid revisions, so that another host's later revision cannot hide an archive."""
     return {revision.key_owner for revision in revisions if isinstance(revision, Record)}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The few lines with which a playbook says what it did to archived keys."""
+"""Build the short summary in which a playbook reports what it did to archived keys."""
 
 from __future__ import annotations
 
@@ -37,7 +37,13 @@ class _OwnedKeyRow(TypedDict):
 
 
 def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
-    """A line for each of the first keys, those in rare states first, and the number of the others in each state."""
+    """Return lines with the owner, location and state of the first few keys, and the number of the others by state.
+
+    Keys in rare states come first.
+
+    Args:
+        states: The state to report, by key ID.
+    """
     counts = Counter(states.values())
     key_ids = sorted(states, key=lambda key_id: counts[states[key_id]])
 
@@ -58,12 +64,12 @@ def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
 def conclude(
     rows: Sequence[_KeyRow | _OwnedKeyRow], verb: str, unfinished: Mapping[str, str], remedy: str, check_mode: bool
 ) -> TaskResult:
-    """The result of a handover step, which fails if work is left.
+    """Return the task result of one step of a share handover. It is a failure if any key is unfinished.
 
     Args:
-        verb: what happened to the rows that changed, for example ``handed over``.
-        undone: by key ID, why the step is not done.
-        remedy: who must do what in that case.
+        verb: What happened to the rows that changed, for example ``handed over``.
+        unfinished: By key ID, why the step is not done.
+        remedy: Who must do what if a key is unfinished.
     """
     outcome = f"would be {verb}" if check_mode else verb
     outcomes = {}
@@ -81,7 +87,7 @@ def conclude(
 
 
 def list_keys(texts: Mapping[str, str]) -> list[str]:
-    """A line for each of the first keys, then the number of the others."""
+    """Return a line with the short ID and the text of each of the first few keys, then the number of the others."""
     lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_LISTED]]
     if len(texts) > _LISTED:
         lines.append(f"and {len(texts) - _LISTED} more")

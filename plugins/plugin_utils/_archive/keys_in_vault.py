@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault has about keys, read once in bulk, for those who decide from it."""
+"""Read the vault's facts about some keys once, in bulk, so that decisions need no further requests."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class KeysInVault:
-    """What the vault had about some keys at one time.
+    """A snapshot of the vault's facts about some keys.
 
     Attributes:
-        registered: those that were made to sign.
-        frozen: why, for those that are frozen and of which nothing was lifted.
-        revisions: every object among the records of each key, sound or not.
-        whole: key ID and number of the revisions whose sealed key and shares are all there.
-        destroyed: those whose agents have decided to destroy the archive.
+        registered: The IDs of the keys that are in the signing register.
+        frozen: By key ID, the reason for the freeze of each key that has not been unfrozen for any revision.
+        revisions: By key ID, every revision of the key's record, valid or not.
+        whole: The key ID and number of each revision whose sealed key and shares all exist.
+        destroyed: The IDs of the keys whose archive was destroyed by a decision of their agents.
     """
 
     registered: frozenset[str]
@@ -39,7 +39,7 @@ class KeysInVault:
     destroyed: frozenset[str] = frozenset()
 
     def records(self, key_id: str) -> tuple[Record, ...]:
-        """The sound revisions of a key, oldest first."""
+        """Return the valid revisions of a key's record, oldest first."""
         return tuple(revision for revision in self.revisions[key_id] if isinstance(revision, Record))
 
     def list_latest(self) -> list[Record]:
@@ -52,12 +52,12 @@ class KeysInVault:
         return latest
 
     def archives(self, key_id: str) -> tuple[Record, ...]:
-        """Those of them that a recovery could take."""
+        """Return the valid revisions of a key's record whose sealed key and shares all exist, oldest first."""
         return tuple(revision for revision in self.records(key_id) if (key_id, revision.number) in self.whole)
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> KeysInVault:
-    """What the vault has about these keys."""
+    """Read the records of these keys, and whether each key is registered as signing, frozen or destroyed."""
     unique_ids = set(key_ids)
     revisions = records.walk(vault, unique_ids)
     intact = records.list_intact(vault, chain.from_iterable(revisions.values()))

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Lost keys: archived from a place of this host, and missing there.
+"""Detect and report lost keys: keys that were archived from a location on this host, and are missing there.
 
-Either the vault (places.py) or a receipt on the host is enough to know that.
+Either the vault (places.py) or a receipt on the host is enough to show that a key is lost.
 
-No module makes another key in the place of a lost one unasked. The work on the other keys is done; then the task fails
-with ``KeyLost``, and names each lost key and the command that asks for it.
+No module replaces a lost key unless the user asks for that. The other keys are processed first. Then the task fails
+with ``KeyLost``, and names each lost key and the command that requests its recovery.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: A key reference that -e name=value takes as it is, also in a list with commas.
+#: A key reference that needs no quoting in ``-e name=value``, even in a comma-separated list.
 _PLAIN = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
 
 
@@ -61,22 +61,22 @@ class _UsageItem(TypedDict):
 
 @dataclass(frozen=True)
 class Belonging:
-    """What belongs on the task's host, by the vault.
+    """The archived keys that the vault expects on the task's host.
 
     Attributes:
-        expected: as places.py has it.
-        named: of the task's key references, those where an archived key belongs, with its key ID.
+        expected: The key IDs at all locations of the host, by normalized key reference.
+        named: The key IDs at the task's own locations, by key reference as the task spells it.
     """
 
     expected: Mapping[str, str] = field(repr=False)
     named: Mapping[str, str]
 
     def including(self, expected_by_receipts: Mapping[str, str]) -> Belonging:
-        """With the keys that only the host's receipts expect."""
+        """Return a copy that also expects the keys which only the host's receipts name."""
         return Belonging(self.expected, {**expected_by_receipts, **self.named})
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
-        """By key reference, the IDs of those that a module's results report as lost."""
+        """Return, by key reference, the IDs of the expected keys that a module's result rows report as lost."""
         lost = {}
         for row in rows:
             if self.named and row["key"] in self.named and _is_lost(row):
@@ -89,16 +89,17 @@ def _is_lost(row: _StateRow | _ActionRow) -> bool:
 
 
 def read_receipted(reply: AnyHostReply) -> dict[str, str]:
-    """By key reference, the key IDs that the host's receipts expect."""
+    """Return, by key reference, the IDs of the missing keys that the host's archive receipts expect."""
     key_ids = _read_texts(reply, "receipted")
     with checked_form("its receipts"):
         return {key: check_digest(key_id) for key, key_id in key_ids.items()}
 
 
 def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
-    """The same for version 1 receipts, which name no location: the vault has it, under the archiving host's name.
+    """Match the host's version 1 receipts, which name no location, to items; return the key IDs by key reference.
 
-    If this vault lacks the key, any missing key of the same usage may be the lost one.
+    The vault has the location under the name of the host that archived the key. If this vault has no record of a key,
+    any missing key of the same usage may be the lost one.
     """
     usages = _read_texts(reply, "unlocated")
     with checked_form("its receipts"):
@@ -129,12 +130,14 @@ def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostR
 
 
 def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> Sound:
+    """Return the valid revisions of each key's record. Without a vault, no key has any."""
     if vault is None:
         return {key_id: [] for key_id in key_ids}
     return records.read_valid(vault, set(key_ids))
 
 
 def _read_texts(reply: AnyHostReply, name: str) -> dict[str, str]:
+    """Return a member of the host's reply after checking that it is a mapping of strings; empty if it is absent."""
     if not isinstance(reply.relay, dict):
         return {}
     value = reply.relay.get(name, {})
@@ -147,7 +150,11 @@ def _read_texts(reply: AnyHostReply, name: str) -> dict[str, str]:
 def find_belonging(
     vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None
 ) -> Belonging:
-    """What belongs at these places of a host; ``known`` saves asking the vault."""
+    """Return the archived keys that the vault expects on a host, and at these key references in particular.
+
+    Args:
+        expected: The result of ``places.find_expected`` for the host, if the caller already has it.
+    """
     if expected is None:
         expected = places.find_expected(vault, host)
 
@@ -160,7 +167,7 @@ def find_belonging(
 
 
 def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Belonging) -> list[str]:
-    """Note what belongs where from now on; returns warnings."""
+    """Record in the vault which key ID is now expected at each key reference; return a warning if that is forbidden."""
     try:
         places.note(vault, host, keys, previous.expected)
     except VaultForbidden:
@@ -174,17 +181,22 @@ def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Belonging) 
 def require_none(
     vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], result: TaskResult
 ) -> None:
-    """Raise HostFailed with the error class ``KeyLost`` if a key is lost; ``result`` has the others, which are done."""
+    """Raise HostFailed with the error class ``KeyLost`` if any key is lost.
+
+    Args:
+        lost: The IDs of the lost keys, by key reference.
+        result: The result for the other keys, which the failure includes.
+    """
     if lost:
         message = write_message(vault, host, inventory, lost)
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": KeyLost.__name__, "lost_keys": lost})
 
 
 def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
-    """What happened to these keys, and the command that asks for them.
+    """Return the error message that names the lost keys and the command that requests their recovery.
 
     Args:
-        lost: key reference to key ID.
+        lost: The IDs of the lost keys, by key reference.
     """
     revisions = _read_records(vault, lost.values())
     descriptions = []
@@ -207,6 +219,7 @@ def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost
 
 
 def _write_remedy(has_vault: bool, host: str, command: str, revisions_by_key: Sound) -> str:
+    """Return advice on recovering lost keys, which depends on whether and from which host the vault has them."""
     if not all(revisions_by_key.values()):
         cause = "this vault has no record of the key" if has_vault else "no vault is configured"
         return (
@@ -226,12 +239,12 @@ def _write_remedy(has_vault: bool, host: str, command: str, revisions_by_key: So
 
 
 def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:
-    """What asks for the lost keys of these places.
+    """Return the shell command that requests the recovery of a host's lost keys.
 
     Args:
-        inventory: as ``-i`` takes it, each.
-        host: inventory name.
-        keys: key references.
+        inventory: The values for ``-i``.
+        host: The host's inventory name.
+        keys: The key references of the lost keys.
     """
     locations = list(keys)
     # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.

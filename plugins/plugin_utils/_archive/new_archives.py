@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""From what a host has sealed to the objects, the record and the receipt of a new archive."""
+"""Turn the keys that a host has sealed into the vault objects, records and receipts of new archives."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def read_sealed_keys(
     owners: Mapping[str, str],
     groups: tuple[RecoveryGroup, ...],
 ) -> dict[str, SealedKey]:
-    """By key ID what the host has sealed; raises unless it gave these answers to the possession challenges."""
+    """Check the host's answers to the possession challenges, and return its sealed keys. All mappings are by key ID."""
     if set(relayed) != set(expected_answers):
         raise RecordMismatch("the host did not seal the requested keys; run again")
     for key_id, key in relayed.items():
@@ -52,7 +52,7 @@ def read_sealed_keys(
 
 
 def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
-    """What the host sealed, for exactly the groups and agents that were asked for."""
+    """Decode a sealed key from the host, and check its digest and that it has one share for each requested agent."""
     message = canonical.decode(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
         raise DigestMismatch("a sealed key does not match its digest or its recovery groups; nothing was stored")
@@ -80,7 +80,7 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
 def make_records(
     host: str, items: list[KeyItem], decisions: list[Decision], sealed: Mapping[str, SealedKey]
 ) -> list[Record]:
-    """A record for each of these items of ``keys``."""
+    """Return an archive record for each newly sealed key. ``items`` and ``decisions`` are in the same order."""
     new_records = []
     for item, decision in zip(items, decisions):
         new_record = record_of(
@@ -95,10 +95,10 @@ def make_records(
 
 
 def add_certificates(item: KeyItem, decision: Decision) -> Record:
-    """The decision's revision with the certificates that the key has now.
+    """Return a new revision of a key's archive record, with the key's current certificates and location.
 
     Raises:
-        FormatError: when the record would not parse.
+        FormatError: The record would be invalid.
     """
     if decision.revision is None:
         raise AssertionError("only a key with an archive comes here")
@@ -112,19 +112,21 @@ def add_certificates(item: KeyItem, decision: Decision) -> Record:
 
 
 def _check(new_record: Record) -> Record:
+    """Encode, parse and validate a record as a reader would, and return the parsed record."""
     parsed = record.parse(record.dump(new_record))
     revisions.check(parsed)
     return parsed
 
 
 def _read_facts(decision: Decision) -> KeyFacts:
+    """Decode the public facts that the host has reported about a key."""
     facts = decision.facts
     public_key = canonical.decode(facts["public_key"])
     return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])
 
 
 def make_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
-    """What the host keeps of an archive."""
+    """Return the receipt that the host keeps for an archived key, with the head of the event log."""
     # A PKCS#12 file is a copy that may be removed, so its receipt names no location.
     location = "" if row["container"] == "pkcs12" else places.normalize(row["key"])
     return {
@@ -138,7 +140,7 @@ def make_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
 
 
 def make_signing_entry(host: str, refused: Decision, proof: str) -> SigningKey:
-    """Return the entry in the signing register for a refused key; ``proof`` is base64."""
+    """Return the entry in the signing register for a refused key; ``proof`` is its proof of possession in base64."""
     return SigningKey(
         key_id=refused.key_id,
         usage=str(refused.row["signing_usage"]),
@@ -160,16 +162,17 @@ def record_of(
     certificates: Iterable[bytes] = (),
     created: str | None = None,
 ) -> Record:
-    """The record of a key that was just sealed; ``records.add_many`` numbers it.
+    """Return the archive record of a newly sealed key. ``records.add_many`` assigns its revision number.
 
     Args:
-        host, place: the inventory name of the host that the key is on, and the key reference there.
-        certificates: DER of every certificate that was seen for the key.
-        created: time as the formats write it; now without it.
+        host: The inventory name of the key's host.
+        place: The key's path or PKCS#11 URI on that host.
+        certificates: All known DER certificates of the key.
+        created: The timestamp, as ``times.write_time`` formats it. The default is the current time.
 
     Raises:
-        RecordMismatch: when sealed key and facts are not about one key.
-        FormatError: when the record would not parse.
+        RecordMismatch: The sealed key and the facts are not about the same key.
+        FormatError: The record would be invalid.
     """
     if sealed.key_id != facts.key_id or canonical.hash_bytes(sealed.message) != sealed.digest:
         raise RecordMismatch("the sealed key does not belong to the key that was examined")
@@ -192,7 +195,7 @@ def record_of(
 
 
 def objects_of(sealed: SealedKey) -> dict[str, bytes]:
-    """What must be in the vault before the record is: the sealed key and the shares, by their paths."""
+    """Return the sealed key and its shares by vault path. They must be stored before the key's record."""
     objects = {paths.sealed_key(sealed.digest): sealed.message}
     for group in sealed.groups:
         for share in group.shares:
@@ -202,6 +205,7 @@ def objects_of(sealed: SealedKey) -> dict[str, bytes]:
 
 
 def _read_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
+    """Describe a recovery group and the digests of its shares for the archive record."""
     agents = []
     for share in group.shares:
         agent = RecordedAgent(

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which archived key belongs at which place of a host (docs/formats.md, "Key locations").
+"""Record which archived key is expected at each key location of a host (docs/formats.md, "Key locations").
 
-A key that is not at its place is lost. Whoever is about to make another one there asks here first.
+A key that is missing from its location is lost. Code that is about to generate a key at a location checks here first.
 
-- Each host has its own numbered notes, so what one host costs does not grow with the vault. A later note stands over an
-  earlier one.
-- Notes are claims, as records are: a false one can say that a key is lost, or hide that it is. It opens nothing.
-- A vault of a release that wrote no notes gets them once, from its records. Where that is not possible (check mode, a
-  credential without the right) the records are read each time.
+- Each host has its own numbered location notes in the vault, so the cost for one host does not grow with the vault. A
+  later note overrides an earlier one.
+- Like records, notes are claims: a false note can report a key as lost, or hide its loss. It gives access to no key.
+- A vault from a release that wrote no notes gets them once, from its records. Where that is not possible (in check
+  mode, or with a credential that may not write them), the records are read each time.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ _FORMAT = "keyops-places/1"
 _FIELDS = {"number": int, "host": str, "created": str, "keys": list}
 _KEY = {"place": str, "key_id": str}
 
-#: The notes of this name, which no host has, say that the records of earlier releases have been noted.
+#: No host has this name. A note under it marks that the records of earlier releases have been converted to notes.
 _NO_HOST = ""
-#: Keys in one note: with the longest references it still fits any vault.
+#: The maximum number of keys in one note. Even with the longest key references, every vault accepts such a note.
 _KEYS = 400
 
-#: By place (as ``normalize`` writes it), the key ID that belongs there; places where none does are left out.
+#: The expected key IDs, by key location as ``normalize`` spells it. Locations without an expected key are left out.
 Expected = dict[str, str]
 
 
@@ -45,7 +45,10 @@ normalize = _receipts.normalize_place
 
 
 def find_expected(vault: Vault, host: str) -> Expected:
-    """What belongs on this host."""
+    """Return, by key location, the IDs of the archived keys that are expected on a host.
+
+    If the vault has no location notes yet, they are created from its records.
+    """
     try:
         notes = _read_notes(vault, [host])[host]
         if notes or vault.exists([_build_marker_path()]):
@@ -56,7 +59,7 @@ def find_expected(vault: Vault, host: str) -> Expected:
 
 
 def find_everywhere(vault: Vault, hosts: Iterable[str]) -> dict[str, Expected]:
-    """The same for many hosts, for a credential that only reads."""
+    """Return, by host and key location, the IDs of the expected archived keys, without writing to the vault."""
     try:
         if vault.exists([_build_marker_path()]):
             return {host: _fold(notes) for host, notes in _read_notes(vault, hosts).items()}
@@ -66,13 +69,14 @@ def find_everywhere(vault: Vault, hosts: Iterable[str]) -> dict[str, Expected]:
 
 
 def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Mapping[str, str]) -> None:
-    """Note which key belongs at each place, an empty key ID where none does; what is noted already is not repeated.
+    """Record in the vault which key is expected at each location of a host. Only changes are written.
 
     Args:
-        before: what ``find_expected`` returned.
+        keys: The key IDs by location. An empty ID means that no key is expected.
+        previous: The result of ``find_expected``.
 
     Raises:
-        VaultForbidden: this credential may not.
+        VaultForbidden: The credential may not write location notes.
     """
     changes = {}
     for location, key_id in keys.items():
@@ -86,7 +90,7 @@ def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Mapping[str
 
 
 def from_records(vault: Vault) -> dict[str, Expected]:
-    """By host, what its newest records say, but for keys that were removed on purpose."""
+    """Derive each host's expected keys from the newest archive records, omitting keys that were removed on purpose."""
     latest: dict[tuple[str, str], Record] = {}
     for revision in records.walk_all(vault):
         if reference.is_stored(revision.place):  # a PKCS#12 file is only a copy
@@ -107,7 +111,7 @@ def from_records(vault: Vault) -> dict[str, Expected]:
 
 
 def _find_removed(vault: Vault) -> set[tuple[str, str]]:
-    """Host and key ID of what private_key removed."""
+    """Return the host and key ID of each key that the module private_key has removed, according to the event log."""
     removed = set()
     for event in event_log.verify(vault).events:
         if event.action != "provision" or event.outcome != "success":
@@ -119,7 +123,7 @@ def _find_removed(vault: Vault) -> set[tuple[str, str]]:
 
 
 def _complete(vault: Vault) -> dict[str, Expected]:
-    """Note what the records say, once for the whole vault; returns it."""
+    """Create the key location notes of all hosts from the archive records, and return each host's expected keys."""
     expected_by_host = from_records(vault)
     objects = {}
     for host, keys in [*expected_by_host.items(), (_NO_HOST, {})]:
@@ -138,13 +142,14 @@ def _complete(vault: Vault) -> dict[str, Expected]:
 
 
 def _read_notes(vault: Vault, hosts: Iterable[str]) -> dict[str, list[bytes]]:
+    """Return the stored key location notes of each host, oldest first."""
     hosts_by_name = {_make_name(host): host for host in hosts}
     notes_by_name = numbered.read(vault, paths.places, hosts_by_name)
     return {hosts_by_name[name]: notes for name, notes in notes_by_name.items()}
 
 
 def _fold(notes: Iterable[bytes]) -> Expected:
-    """What all notes of a host say together."""
+    """Apply a host's key location notes in order, and return the expected key IDs by location."""
     expected: Expected = {}
     locations_by_key_id: dict[str, str] = {}
     for content in notes:
@@ -161,7 +166,7 @@ def _fold(notes: Iterable[bytes]) -> Expected:
 
 
 def _read(content: bytes) -> Iterator[tuple[str, str]]:
-    """The pairs of one note; what is none says nothing, and hides no other."""
+    """Yield the pairs of key location and key ID in one note. An invalid note yields none, and hides no other note."""
     try:
         parsed = canonical.load_object(content, _FORMAT, _FIELDS)
         for entry in parsed["keys"]:
@@ -175,7 +180,7 @@ def _read(content: bytes) -> Iterator[tuple[str, str]]:
 
 
 def _make_note_writers(host: str, keys: Mapping[str, str]) -> list[Callable[[int], bytes]]:
-    """Functions that write a note, each for its part of the keys: from the note's number to its content."""
+    """Split key locations into at least one note, and return for each a function that encodes it with its number."""
     entries = [{"place": location, "key_id": key_id} for location, key_id in keys.items()]
     common = {"format": _FORMAT, "host": host, "created": times.write_time(times.now())}
 
@@ -192,4 +197,5 @@ def _build_marker_path() -> str:
 
 
 def _make_name(host: str) -> str:
+    """Return the digest of a host name, under which the vault stores that host's key locations."""
     return canonical.hash_bytes(host.encode("utf-8", "surrogatepass"))

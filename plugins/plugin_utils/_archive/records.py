@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The archive records in the vault: storing and walking them. The format is _formats/record.py.
+"""Store and read the archive records in the vault. Their format is in _formats/record.py.
 
-A reader gets every revision of a key, or what is wrong with it; a bad revision never hides a good one and never stands
-for one. Records are public facts from a vault that anybody with its credential can write to: a record that parses is
-sound, not true (see _formats/record.py).
+A reader gets every revision of a key's record, or what is wrong with that revision. An invalid revision never hides or
+replaces a valid one. Records are public facts in a vault that any holder of its credential can write to, so a record
+that parses is valid, but not necessarily true (see _formats/record.py).
 """
 
 from __future__ import annotations
@@ -33,17 +33,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import num
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
-#: Keys whose records are read at once.
+#: The number of keys whose records are read at once.
 _KEYS = 500
 
 
 @dataclass(frozen=True)
 class RecordProblem:
-    """An object below ``records/`` that is no sound revision of its key.
+    """An object below ``records/`` that is not a valid revision of its key's record.
 
     Attributes:
-        path: of the object.
-        text: what is wrong, for the user.
+        path: The object's path in the vault.
+        text: What is wrong with the object, for the user.
     """
 
     path: str
@@ -51,17 +51,20 @@ class RecordProblem:
 
     @property
     def warning(self) -> str:
-        """For the user, when the others are used."""
+        """The warning that this invalid record was skipped."""
         return f"{self.path} was skipped, because it is not a valid record: {self.text}"
 
 
 RevisionOrProblem = Union[Record, RecordProblem]
-#: The sound revisions of some keys.
+#: The valid revisions of some keys, by key ID.
 Sound = dict[str, list[Record]]
 
 
 def walk(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProblem, ...]]:
-    """Every revision of every key from 1 while they exist, in bulk rounds; an unknown key has an empty tuple."""
+    """Read each key's record revisions in bulk, from number 1 up to the first gap. An unknown key has none.
+
+    An invalid revision is returned as a ``RecordProblem``.
+    """
     revisions_by_key = {}
     for key_id, contents in numbered.read(vault, paths.record, key_ids).items():
         revisions_by_key[key_id] = tuple(
@@ -71,31 +74,34 @@ def walk(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProb
 
 
 def read_valid(vault: Vault, key_ids: Iterable[str]) -> Sound:
-    """The valid revisions of each key."""
+    """Return the valid revisions of each key's archive record, oldest first."""
     return {key_id: list_valid(series) for key_id, series in walk(vault, key_ids).items()}
 
 
 def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
-    """The revisions without the problems."""
+    """Return the valid record revisions, leaving out each ``RecordProblem``."""
     return [revision for revision in revisions_or_problems if isinstance(revision, Record)]
 
 
 def walk_all(vault: Vault) -> Iterator[Record]:
-    """Every valid revision in the vault, sorted by key ID."""
+    """Yield every valid record revision in the vault, sorted by key ID."""
     listing = list_objects(vault)
     while chunk := dict(islice(listing, _KEYS)):
         yield from chain.from_iterable(read_valid(vault, chunk).values())
 
 
 def list_agents(valid: Iterable[Record]) -> Iterator[RecordedAgent]:
-    """The agents of all groups of these revisions."""
+    """Yield the recovery agents of all groups of these revisions, including repetitions."""
     for revision in valid:
         for group in revision.groups:
             yield from group.agents
 
 
 def walk_listed(vault: Vault, paths_by_key: Mapping[str, Sequence[str]]) -> dict[str, tuple[RevisionOrProblem, ...]]:
-    """As ``walk``, in one round, for keys and names from ``list_objects``."""
+    """Read each key's record revisions in one request, given their paths from ``list_objects``.
+
+    The result is the same as that of ``walk``.
+    """
     objects = vault.read(chain.from_iterable(paths_by_key.values()))
 
     def parse_consecutive(key_id: str) -> Iterator[RevisionOrProblem]:
@@ -110,7 +116,7 @@ def walk_listed(vault: Vault, paths_by_key: Mapping[str, Sequence[str]]) -> dict
 
 
 def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]], option: str) -> None:
-    """Raise ObjectNotFound, with the nearest key ID, if one of these keys has no record."""
+    """Raise ObjectNotFound, suggesting the nearest key ID, if one of these keys has no archive record."""
     for key_id, series in revisions_by_key.items():
         if not any(series):
             suggestion = suggest_stored(vault, "records/", key_id)
@@ -121,10 +127,10 @@ def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[Revision
 
 
 def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, list[str]]]:
-    """Every key that has objects below ``records/``, with their names, sorted by key ID.
+    """Yield the ID of every key that has objects below ``records/``, with their paths, sorted by key ID.
 
     Args:
-        after: only keys that sort after this key ID.
+        after: Only keys that sort after this key ID are listed.
     """
     start_after = f"records/{after}/{'z' * 64}" if after else ""
     listing = paging.walk_paths(vault, "records/", start_after)
@@ -134,7 +140,7 @@ def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, 
 
 
 def find_problems_of_names(object_paths: Iterable[str], last_number: int) -> list[RecordProblem]:
-    """Those of a key's listed objects that are not among its revisions 1 to ``last``."""
+    """Return a problem for each of a key's record paths that does not name a revision from 1 to ``last_number``."""
     problems = []
     for path in object_paths:
         number = path.rsplit("/", 1)[1]
@@ -147,10 +153,10 @@ def find_problems_of_names(object_paths: Iterable[str], last_number: int) -> lis
 
 
 def add_many(vault: Vault, new_records: Sequence[Record]) -> dict[str, Record]:
-    """Store each as the next revision of its key, in bulk; returns them with their numbers.
+    """Store each record as the next revision of its key, in bulk, and return the numbered records by key ID.
 
     Raises:
-        DestroyedRefused: when a key's records were destroyed under dual control.
+        DestroyedRefused: A key's records were destroyed under dual control.
     """
     records_by_key = {revision.key_id: revision for revision in new_records}
     if len(records_by_key) != len(new_records):
@@ -167,10 +173,10 @@ def _encode_with_number(revision: Record, number: int) -> bytes:
 
 
 def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
-    """Those that are records and whose sealed key and shares are all in the vault: only these are archives.
+    """Return the valid revisions whose sealed key and shares all exist in the vault. Only these count as archives.
 
-    One question to the vault for all of them. Whoever is about to lose the last copy outside the vault asks for more
-    (confirmed_archives.py).
+    All revisions are checked in one bulk query. Code that is about to remove the last copy of a key outside the vault
+    must check more (confirmed_archives.py).
     """
     valid = list_valid(revisions_or_problems)
     required = {(revision.key_id, revision.number): parts_of(revision) for revision in valid}
@@ -186,7 +192,7 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
 
 
 def parts_of(revision: Record, group_name: str | None = None) -> frozenset[str]:
-    """The paths of its sealed key and its shares; with a name, of the shares of that group alone."""
+    """Return the vault paths of a revision's sealed key and shares; with a name, only that group's shares."""
     object_paths = [paths.sealed_key(revision.sealed_key)]
     for group in revision.groups:
         if group_name is None or group.name == group_name:
@@ -196,7 +202,7 @@ def parts_of(revision: Record, group_name: str | None = None) -> frozenset[str]:
 
 
 def find_deposited_group(vault: Vault) -> str | None:
-    """The group whose shares a deposit has; None in a vault that is none."""
+    """Return the name of the group whose shares an escrow deposit contains, or None if the vault is not a deposit."""
     try:
         content = vault.read([paths.MANIFEST]).get(paths.MANIFEST)
         if not content:
@@ -207,6 +213,7 @@ def find_deposited_group(vault: Vault) -> str | None:
 
 
 def _read_revision(key_id: str, number: int, content: bytes) -> RevisionOrProblem:
+    """Parse and validate one revision of a key's record, and return a ``RecordProblem`` if it is invalid."""
     try:
         return revisions.read(content, key_id, number)
     except FormatError as error:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault keeps about keys that were refused: events, alarms and entries in the signing register."""
+"""Record the keys that may not be archived: as events, alarms and entries in the signing register."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def report(vault: Vault, log: TaskLog, refused: Sequence[Decision], detail: str) -> None:
-    """Write one event for the alarms among these refusals and one for the others, and a note for each alarm."""
+    """Log refused keys, with one event for the alarms and one for the other refusals, and store each alarm."""
     alarm_entries = []
     refusal_entries = []
     for decision in refused:
@@ -39,15 +39,16 @@ def report(vault: Vault, log: TaskLog, refused: Sequence[Decision], detail: str)
 
 
 def _describe(decision: Decision) -> str:
+    """Return the error class and the location of a refused key, for the event log."""
     return f"{archive_results.name_class(decision)}: {decision.row['key']}"
 
 
 def register(vault: Vault, log: TaskLog, signing_keys: Sequence[Decision], proofs: Mapping[str, str]) -> list[str]:
-    """Enter refused signing keys into the signing register, and return a warning for each one without a proof.
+    """Add refused signing keys to the signing register, and return a warning for each without a proof of possession.
 
     Raises:
-        PossessionNotProven: a proof is false.
-        SigningRegisterRefused: another host has archived one of the keys meanwhile.
+        PossessionNotProven: A proof is invalid.
+        SigningRegisterRefused: Another host has archived one of the keys in the meantime.
     """
     entries = []
     warnings = []
@@ -61,7 +62,7 @@ def register(vault: Vault, log: TaskLog, signing_keys: Sequence[Decision], proof
             )
     signing_register.register_and_log(vault, log, entries)
 
-    # Both sides write first and look second, so one of them sees the other.
+    # Registering and archiving both write first and check afterwards, so at least one of them detects a conflict.
     revisions = records.read_valid(vault, [entry.key_id for entry in entries])
     archived = sorted(key_id for key_id, valid in revisions.items() if valid)
     if archived:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Revisions that were retired because their group had lost its quorum (_retention/revision_retirement.py).
+"""Track the revisions that were retired because their group had lost its quorum (_retention/revision_retirement.py).
 
-A retired revision has no say in decisions, so a forged mark must not retire one. It counts as retired only if it is
-marked and no group of it has enough shares left. Only the duty destroyer can bring that about.
+The agents of a retired revision have no vote in decisions, so a forged marker must not retire a revision. It counts as
+retired only if it is marked and none of its groups has enough shares left. Only the duty ``destroyer`` can cause that.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _FORMAT = "keyops-retired-revision/1"
 
 
 def mark(vault: Vault, revisions: Iterable[Record], decision_id: str) -> None:
-    """Mark revisions whose shares were destroyed."""
+    """Store a retirement marker for each of these record revisions, whose shares were destroyed."""
     objects = {}
     for revision in revisions:
         content = notes.dump(_FORMAT, key_id=revision.key_id, sealed_key=revision.sealed_key, decision_id=decision_id)
@@ -32,7 +32,7 @@ def mark(vault: Vault, revisions: Iterable[Record], decision_id: str) -> None:
 
 
 def find_marked(vault: Vault, revisions: Iterable[tuple[str, int]]) -> set[tuple[str, int]]:
-    """Return the pairs of key ID and revision number that are marked."""
+    """Return the given pairs of key ID and revision number that have a retirement marker."""
     pairs_by_path = {paths.retired_revision(key_id, number): (key_id, number) for key_id, number in revisions}
     if not pairs_by_path:
         return set()
@@ -65,7 +65,7 @@ def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, froze
 
 
 def list_shares(revisions: Iterable[Record]) -> set[str]:
-    """Return the paths of all shares that these revisions name, without the post-quantum layer."""
+    """Return the vault paths of all shares that these revisions name, in the form without a post-quantum layer."""
     share_paths = set()
     for revision in revisions:
         for group in revision.groups:
@@ -75,6 +75,7 @@ def list_shares(revisions: Iterable[Record]) -> set[str]:
 
 
 def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[str]:
+    """Return the paths of these revisions' shares that still exist; none if the credential may not check that."""
     if not revisions:
         return frozenset()
     try:
@@ -84,6 +85,7 @@ def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[
 
 
 def _has_enough_shares(revision: Record, stored: frozenset[str]) -> bool:
+    """Return whether the stored shares reach the threshold of any of the revision's recovery groups."""
     for group in revision.groups:
         share_count = sum(paths.share(agent.agent_id, agent.share) in stored for agent in group.agents)
         if share_count >= group.threshold:

@@ -2,12 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The signing register: every key that was generated to sign, or refused because it signs.
+"""The signing register: every key that was generated for signing, or was refused because it signs.
 
-A registered key is never archived. Registering writes first; the archive looks second (and once more after its record),
-so that whichever comes later sees the other. Entries are never removed, and any object under a key's name counts,
-readable or not: nobody can hide a signing key by spoiling its entry. A writer registers only what the key itself has
-proven, and only a proven entry freezes anything: nobody can strand somebody else's key.
+A registered key is never archived. Archiving checks the register before and again after it stores a record, and
+registering writes before it checks the records, so whichever comes later detects the other.
+
+Entries are never removed, and any object under a key's ID counts, readable or not. An attacker therefore cannot hide a
+signing key by corrupting its entry. Only keys with a proof of possession are registered, and only an entry with a valid
+proof freezes an archive. An attacker therefore cannot block the recovery of another owner's key.
 """
 
 from __future__ import annotations
@@ -39,7 +41,12 @@ SIGNING_USAGES = ("signature", "certificate_signing", "authentication")
 
 @dataclass(frozen=True)
 class SigningKey:
-    """One entry; the members are those of the format (docs/formats.md, ``signing/<key ID>``)."""
+    """One entry of the signing register. Its fields are stored by name (docs/formats.md, ``signing/<key ID>``).
+
+    Attributes:
+        place: The key's path or PKCS#11 URI on the host.
+        proof: The key's signature that proves possession.
+    """
 
     key_id: str
     usage: str
@@ -52,11 +59,11 @@ class SigningKey:
 
 
 def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
-    """Register keys; returns the key IDs that were new. An earlier entry stays as it is.
+    """Add keys to the signing register, and return the IDs of those that were new. Existing entries are not changed.
 
     Raises:
-        FormatError: when an entry is not of the format; nothing was registered.
-        PossessionNotProven: when the key itself did not make an entry's proof; nothing was registered.
+        FormatError: An entry is malformed; nothing was registered.
+        PossessionNotProven: An entry's proof was not signed by its key; nothing was registered.
     """
     objects = {paths.signing_key(entry.key_id): _dump(entry) for entry in entries}
     created_paths = vault.create(objects)
@@ -64,7 +71,7 @@ def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
 
 
 def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) -> None:
-    """Register keys, and write one event for those that were new."""
+    """Add keys to the signing register, and log one event for those that were new."""
     if not entries:
         return
     event_log.require_open(vault)
@@ -75,13 +82,13 @@ def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) 
 
 
 def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """Those of ``key_ids`` that were made to sign."""
+    """Return the given key IDs that have an entry in the signing register, whether or not it is valid."""
     existing_paths = vault.exists(paths.signing_key(key_id) for key_id in key_ids)
     return frozenset(_get_key_id(path) for path in existing_paths)
 
 
 def usages_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
-    """Of those of ``key_ids`` that were made to sign, the usage; None where the entry lacks the key's own proof."""
+    """Return the registered signing usage of each key with an entry; None if its proof of possession is invalid."""
     usages: dict[str, str | None] = {}
     for key_id, content in _read_entries(vault, key_ids).items():
         if _is_proven(key_id, content):
@@ -92,13 +99,13 @@ def usages_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
 
 
 def find_proven(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """Those of ``key_ids`` whose entry holds the key's own proof."""
+    """Return the given key IDs whose entry in the signing register has a valid proof of possession."""
     entries = _read_entries(vault, key_ids)
     return frozenset(key_id for key_id, content in entries.items() if _is_proven(key_id, content))
 
 
 def hosts_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Of those of ``key_ids`` whose entry holds the key's own proof, the host that registered it."""
+    """Return the host that registered each signing key, for the entries with a valid proof of possession."""
     hosts = {}
     for key_id, content in _read_entries(vault, key_ids).items():
         if _is_proven(key_id, content):
@@ -107,7 +114,7 @@ def hosts_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def find_place(vault: Vault, key_id: str) -> str:
-    """Where a key was when it was registered; empty if no entry holds its own proof."""
+    """Return a signing key's path or URI at its registration, or "" without an entry that has a valid proof."""
     entries = _read_entries(vault, [key_id])
     if not entries or not _is_proven(key_id, entries[key_id]):
         return ""
@@ -115,6 +122,7 @@ def find_place(vault: Vault, key_id: str) -> str:
 
 
 def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:
+    """Return the stored, unverified entries of these keys in the signing register, by key ID."""
     objects = vault.read(paths.signing_key(key_id) for key_id in key_ids)
     return {_get_key_id(path): content for path, content in objects.items()}
 
@@ -124,6 +132,7 @@ def _get_key_id(entry_path: str) -> str:
 
 
 def _is_proven(key_id: str, content: bytes) -> bool:
+    """Return whether a stored entry is well-formed and has a valid proof of possession for this key."""
     try:
         entry = canonical.load_object(content, VERSION, _FIELDS)
         signing_proof.verify(canonical.decode(entry["proof"]), canonical.decode(entry["public_key"]), key_id)
@@ -133,6 +142,7 @@ def _is_proven(key_id: str, content: bytes) -> bool:
 
 
 def _dump(entry: SigningKey) -> bytes:
+    """Validate an entry, including its proof of possession, and serialize it for the vault."""
     check_digest(entry.key_id)
     times.parse(entry.created)
     if entry.usage not in SIGNING_USAGES:

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Where a share is in the vault: at ``shares/``, as its host sealed it, or at ``layered/``, under the same digest.
+"""Find and read shares in the vault, with or without a post-quantum encryption layer.
 
-At ``layered/`` it has the post-quantum layer of its agent around it (module_utils/_sealing/post_quantum_layer.py).
-Records name the digest, so a share can get the layer at any time. Readers ask here for ``shares/...`` and get the share
-as it is stored.
+A share is stored at ``shares/...`` as its host sealed it, or under the same digest at ``layered/...``, inside its
+agent's post-quantum layer (module_utils/_sealing/post_quantum_layer.py). Records name only the digest, so a share can
+get the layer at any time. Callers pass the plain path, ``shares/...``, and get the share as it is stored.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ _LAYERED = "layered/"
 
 
 def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Those of the paths that exist; of a share, with or without the layer."""
+    """Return the given vault paths that exist. A share counts with or without its post-quantum layer."""
     unique_paths = set(object_paths)
     existing = vault.exists(unique_paths)
     return existing | find_layered(vault, unique_paths - existing)
 
 
 def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Those of the paths whose shares exist with the layer."""
+    """Return the given share paths whose shares are stored with a post-quantum layer."""
     plain_by_layered = _list_layered(object_paths)
     try:
         existing = vault.exists(plain_by_layered)
@@ -52,7 +52,7 @@ def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
 
 
 def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
-    """The contents of those of the paths that exist. A share that exists only with the layer is returned with it."""
+    """Return the existing objects by path. A share that exists only with a post-quantum layer is returned with it."""
     unique_paths = set(object_paths)
     contents = dict(vault.read(unique_paths))
     plain_by_layered = _list_layered(unique_paths - contents.keys())
@@ -67,56 +67,56 @@ def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
 
 
 def list_names(object_paths: Iterable[str]) -> frozenset[str]:
-    """The paths, and of each share the one that it has with the layer."""
+    """Return the given vault paths, and for each share also the path of its copy with a post-quantum layer."""
     unique_paths = frozenset(object_paths)
     return unique_paths | _list_layered(unique_paths).keys()
 
 
 def has_layers(vault: Vault, object_paths: Iterable[str]) -> bool:
-    """Whether one of these shares has the layer."""
+    """Return whether any of these shares is stored with a post-quantum layer."""
     return bool(find_layered(vault, object_paths))
 
 
 def find_without_layer(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Those of these shares that are not in the vault with the layer."""
+    """Return the given share paths that have no copy with a post-quantum layer in the vault."""
     plain_by_layered = _list_layered(object_paths)
     missing = plain_by_layered.keys() - vault.exists(plain_by_layered)
     return frozenset(plain_by_layered[path] for path in missing)
 
 
 def find_twins(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Those of these shares that are in the vault both without the layer and with it."""
+    """Return the given share paths whose shares are stored both with and without a post-quantum layer."""
     share_paths = frozenset(_list_layered(object_paths).values())
     with_layer = share_paths - find_without_layer(vault, share_paths)
     return vault.exists(with_layer)
 
 
 def name_plainly(path: str) -> str:
-    """The path that a record stands for, of a share with the layer; others as they are."""
+    """Convert the path of a share with a post-quantum layer to its ``shares/`` path; leave other paths unchanged."""
     if path.startswith(_LAYERED):
         return _PLAIN + path.removeprefix(_LAYERED)
     return path
 
 
 def _list_layered(object_paths: Iterable[str]) -> dict[str, str]:
-    """The path of each share with the layer, and the one without."""
+    """Map the path that each share has with a post-quantum layer to its plain path. Other objects are left out."""
     return {_LAYERED + path.removeprefix(_PLAIN): path for path in object_paths if path.startswith(_PLAIN)}
 
 
 def read_recipients(
     options: Sequence[GroupOption], groups: Sequence[RecoveryGroup], now: datetime.datetime | None
 ) -> tuple[dict[str, KemRecipient], list[str]]:
-    """By agent ID, whom the layer is for, of those agents that have a ``post_quantum_certificate``; and warnings.
+    """Parse each agent's ``post_quantum_certificate``, and return the ML-KEM recipients by agent ID, and warnings.
 
-    Where this machine's library is too old there is no layer, and a warning: a play goes on to work when an agent has
-    got such a key. A policy can require the layer.
+    If the cryptography library on this machine is too old, there are no recipients, and a warning explains that. A play
+    thus keeps working when an agent gets a post-quantum key. A policy can require the post-quantum layer.
 
     Args:
-        options: ``recovery_groups`` as the user wrote it.
-        groups: the same, parsed.
+        options: The option ``recovery_groups`` as the user wrote it.
+        groups: The same groups, parsed.
 
     Raises:
-        RecoveryGroupError: a certificate does not fit, or two agents have the same.
+        RecoveryGroupError: A certificate is unsuitable, or two agents of a group have the same key.
     """
     recipients: dict[str, KemRecipient] = {}
     for group_option, group in zip(options, groups):
@@ -139,6 +139,7 @@ def read_recipients(
 
 
 def _require_library(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[str]]:
+    """Return the post-quantum recipients and no warnings; or none and a warning if the library lacks ML-KEM."""
     if not recipients:
         return recipients, []
     # Imported here, because the post-quantum modules take about 30 ms to load.
@@ -152,11 +153,12 @@ def _require_library(recipients: dict[str, KemRecipient]) -> tuple[dict[str, Kem
 
 
 def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> None:
-    """Raise OptionError for the certificate that another agent has made for itself.
+    """Raise OptionError for a self-issued ML-KEM certificate that the agent's signing key did not sign.
 
-    Only the agent could see later that its shares do not open. A certificate of an authority says whose it is.
+    Otherwise only the agent could notice later that their shares cannot be decrypted. For a certificate from a CA, the
+    CA vouches for the subject.
     """
-    # Not at the top: see above.
+    # Imported here, because X.509 support takes up to 100 ms to load, and readers of shares do not need it.
     from cryptography import x509
 
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
@@ -174,13 +176,14 @@ def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> 
 def read_recipient(
     text: str, where: str, now: datetime.datetime | None, signing_certificate: bytes | None = None
 ) -> KemRecipient:
-    """Whom a layer is for, by the PEM of an ML-KEM certificate.
+    """Parse an ML-KEM certificate in PEM format, and return it as the recipient of a post-quantum layer.
 
     Args:
-        signing_certificate: of the agent whose certificate it is to be, DER.
+        where: The option's name, for error messages.
+        signing_certificate: The DER signing certificate of the agent who must own the ML-KEM certificate.
 
     Raises:
-        OptionError: it is none, or does not fit.
+        OptionError: The text is not an ML-KEM certificate, or the certificate is unsuitable.
     """
     # Imported here, because the post-quantum modules take about 30 ms to load.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
@@ -192,7 +195,7 @@ def read_recipient(
 
 
 def add_layers(objects: Mapping[str, bytes], recipients: Mapping[str, KemRecipient]) -> dict[str, bytes]:
-    """The objects, with the layer around the shares of these agents."""
+    """Return the vault objects, with the shares of these agents encrypted again inside a post-quantum layer."""
     if not recipients:
         return dict(objects)
     # Imported here, because the post-quantum modules take about 30 ms to load.

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Refuses to change a host through a vault other than the one that the host's receipts name.
+"""Refuse to change a host through a vault other than the one that the host's receipts name.
 
 Invariant: a host with receipts is changed only if the vault has at least one of the events or archives that they name,
 or if the vault's log records that a rollback or a new vault was accepted. A missing vault is never created for such a
@@ -38,14 +38,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-#: Revisions of the sampled key that the host compares with its receipt.
+#: The maximum number of revisions of the sampled key that the host compares with its receipt.
 _REVISIONS = 16
 #: The name of an event has twelve digits.
 _EVENT_LIMIT = 10**12
 
 
 class VaultGuard:
-    """Wraps ``ControllerTask.send`` for one task on one host."""
+    """Wraps ``ControllerTask.send`` for one task on one host, to check that the host's receipts match the vault."""
 
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
         self._call = call
@@ -61,7 +61,7 @@ class VaultGuard:
             raise self._explain_mismatch(f"there is no vault at {path}")
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
-        """Compare this vault with the host's receipts on the next call.
+        """Arrange for the next call to the host to compare this vault with the host's archive receipts.
 
         Returns:
             The keys that the vault expects on the host, for ``ControllerTask.expected``.
@@ -75,10 +75,10 @@ class VaultGuard:
     def call(
         self, step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
     ) -> AnyHostReply:
-        """Run a step on the host.
+        """Run a step on the host. The first call also checks that the host's archive receipts match the vault.
 
         Raises:
-            WrongVault: this is the first call, and the vault does not match. The host was not changed.
+            WrongVault: This is the first call, and the vault does not match. The host was not changed.
         """
         vault = self._unchecked_vault
         if vault is None:
@@ -96,6 +96,7 @@ class VaultGuard:
         return self._call(step, relay, predicting, **option_overrides)
 
     def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
+        """Raise WrongVault unless the event log has one of the receipts' events, or an operator has accepted it."""
         if isinstance(vault, EmptyVault):
             _backend, _space, address = vault.place.partition(" ")
             raise self._explain_mismatch(f"there is no vault at {address}")
@@ -112,6 +113,7 @@ class VaultGuard:
             raise self._explain_mismatch(f"the vault ({vault.place}) has none of the events that they name")
 
     def _explain_mismatch(self, finding: str) -> WrongVault:
+        """Return the error for a vault that the host's receipts do not match, with the command that accepts it."""
         command = write_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
         return WrongVault(
             f"vault: {show(self._host)} has receipts for archived keys, but {finding}. Nothing was changed. If "
@@ -121,6 +123,7 @@ class VaultGuard:
         )
 
     def _explain_rollback(self, vault: Vault) -> WrongVault:
+        """Return the error for a vault whose event log has lost events that the controller saw earlier."""
         return WrongVault(
             f"vault: it has none of the events that the receipts of {show(self._host)} name, so nothing was changed: "
             f"{known_heads.list_warnings(vault)[0]}"
@@ -128,7 +131,11 @@ class VaultGuard:
 
 
 def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
-    """Return a warning if the log lacks some of the events that the receipts of a task's keys name."""
+    """Return a warning if the event log lacks some of the events that the receipts of a task's keys name.
+
+    Args:
+        heads: The number and digest of each such event, as the host has reported them.
+    """
     # The host must not cause the controller to read arbitrary objects, or very many.
     plausible_heads = []
     for number, digest in heads[: _vault_match.MOST_HEADS]:
@@ -147,7 +154,7 @@ def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> lis
 
 
 def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str]]:
-    """Return the sealed keys that the records of these keys name, by key ID."""
+    """Return, by key ID, the digests of the sealed keys that the first few records of each key name."""
     archives: dict[str, list[str]] = {}
     for key_id in key_ids:
         archives[key_id] = []
@@ -159,7 +166,7 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
 
 
 def _read_heads(reply: AnyHostReply) -> list[Head]:
-    """Return the heads in a reply to ``match_vault``; none if the wrapped step has run."""
+    """Return the event log heads of the host's unmatched receipts; none if the host has run the wrapped step."""
     if not isinstance(reply.relay, dict):
         return []
     listed = reply.relay.get(_vault_match.UNMATCHED, [])
@@ -170,6 +177,7 @@ def _read_heads(reply: AnyHostReply) -> list[Head]:
 
 
 def _read_head(pair: object) -> Head:
+    """Validate the event number and digest that a host has sent, and return them as an event log head."""
     if not isinstance(pair, list) or len(pair) != 2:
         raise FormatError("a head is not a pair")
     number, digest = pair

@@ -2,28 +2,30 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_archive (docs/formats.md; the host's half is module_utils/_tasks/key_archive.py).
+"""The controller side of key_archive (docs/formats.md; the host side is module_utils/_tasks/key_archive.py).
 
 Read:
 
-1. The host says what it has: facts, evidence and what it would refuse, also of the keys' predecessors if the task asks
+1. The host reports its keys, their usage evidence and any refusals, including the keys' predecessors if the task asks
    for them. A key of one of the agents is an error.
-2. What the vault has about these keys (keys_in_vault.py), and whether its log still has the heads that the host's
-   receipts name: a vault that has lost the end of its log, or another vault, gets a warning.
+2. Read the vault's facts about these keys (keys_in_vault.py), and check that its log still has the heads that the
+   host's receipts name. A vault that has lost the end of its log, or another vault, causes a warning.
 
-Decide: archive_decisions.py says what happens to each key. A key that is refused for an explicit signing usage enters
-the signing register, so that no later task archives it with other evidence.
+Decide: archive_decisions.py determines what happens to each key. A key that is refused for an explicit signing usage is
+added to the signing register, so that no later task archives it with other evidence.
 
-Write (steps 3 to 6 for some keys at a time; a key that only has a new certificate just gets a record and an event):
+Write (steps 3 to 6 run in batches; a key that only has a new certificate gets just a record and an event):
 
-3. The host seals what is not archived, and answers the possession challenges. Digests and answers are verified.
-4. Sealed keys and shares are created; then the records. The record is written last: no record, not archived, so a
-   killed run leaves only orphans that nothing names.
-5. The signing register is looked at again. Whoever registers a signing key also writes first and looks second, so one
-   of the two sees the other; a conflict freezes the key and raises an alarm.
-6. One event for these keys, and the host keeps the receipts with the log's head.
-7. The vault gets a note of which archived key belongs where.
-8. A key that belongs on the host and is missing is lost: the others are archived, then the task fails (lost_keys.py).
+3. The host seals the keys that are not archived, and answers the possession challenges. Digests and answers are
+   verified.
+4. Store the sealed keys and shares, and then the records. A key without a record is not archived, so a killed run
+   leaves only unreferenced objects.
+5. Check the signing register again. Registering a signing key also writes first and checks afterwards, so at least one
+   of the two detects the other. A conflict freezes the key and raises an alarm.
+6. Log one event for these keys. The host stores the receipts, with the head of the log.
+7. Record in the vault which archived key is expected at which location.
+8. A key that is expected on the host and is missing is lost. The other keys are archived, and then the task fails
+   (lost_keys.py).
 """
 
 from __future__ import annotations
@@ -77,8 +79,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 
-#: Keys in one call of the module. Each call looks at the keys' folders anew, and costs some 0.4 s by itself; about 7 kB
-#: come back for each key.
+#: The number of keys that one call to the host seals. Each call searches the keys' directories again, and takes about
+#: 0.4 s by itself; about 7 kB are returned for each key.
 CHUNK = 256
 
 
@@ -87,11 +89,12 @@ def run(
     facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None,
     owners: Mapping[str, str] | None = None,
 ) -> TaskResult:
-    """The whole process; returns the task's result.
+    """Archive the task's eligible keys in the vault, and return the task's result.
 
     Args:
-        facts: what the host has just answered in step 1.
-        owners: by key ID, instead of the option ``key_owner``; for key_import, which reports refusals itself.
+        facts: The host's reply to step 1, if the caller has just received it.
+        owners: The owners by key ID, which replace the option ``key_owner``. Only key_import passes them, and it
+            reports refusals itself.
     """
     params = task.params
     refuse_blanks([params["key_owner"]], "key_owner")  # keys already archived for such an owner can still be requested
@@ -160,7 +163,7 @@ def _require_no_lost_keys(
 
 
 def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: Iterable[Record] = ()) -> None:
-    """Note in the vault which agents of the task's groups are lost, and which agents of these revisions have left."""
+    """Record in the vault which agents of the task's groups are lost, and which agents of these revisions have left."""
     if not task.check_mode:
         absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [], revisions)
 
@@ -186,7 +189,7 @@ def _store(
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
-    """The new records by key ID: of the keys with a new certificate, and of the new keys."""
+    """Add new certificates to existing archives, archive the other keys in batches, and return the new records."""
     with_new_certificates = [decision for decision in decisions if decision.revision]
     written = _add_certificates(task, with_new_certificates, event_detail)
 
@@ -206,11 +209,11 @@ def _store_keys(
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
-    """The new records by key ID.
+    """Have the host seal a batch of keys, store them in the vault, send the receipts, and return the records by key ID.
 
     Args:
-        recipients: by agent ID, for whose shares there is a post-quantum layer.
-        opened: the PKCS#12 files whose certificates the host has judged in step 1, for all keys.
+        recipients: By agent ID, the agents whose shares get a post-quantum layer.
+        evaluated_files: The digests of the PKCS#12 files whose certificates the host evaluated in step 1, for all keys.
     """
     challenges = {}
     expected_answers = {}
@@ -243,7 +246,10 @@ def _store_keys(
 def _add_certificates(
     task: ControllerTask[protocol.Options], decisions: list[Decision], event_detail: str
 ) -> dict[str, Record]:
-    """New revisions that name the same sealed keys and shares; so the host's receipts stay valid."""
+    """Store record revisions with the keys' new certificates, and return them by key ID.
+
+    The revisions name the same sealed keys and shares, so the host's receipts stay valid.
+    """
     if not decisions:
         return {}
     new_records = []
@@ -257,6 +263,11 @@ def _add_certificates(
 def _add_records(
     task: ControllerTask[protocol.Options], new_records: list[Record], event_detail: str
 ) -> tuple[dict[str, Record], Head]:
+    """Store archive records, check the signing register again, and log one event.
+
+    Returns:
+        The numbered records by key ID, and the head of the event log.
+    """
     written = records.add_many(task.vault, new_records)
     conflicts = signing_register.find_registered(task.vault, written)  # 5
     if conflicts:
@@ -268,10 +279,10 @@ def _add_records(
 
 
 def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
-    """The recovery groups of the task, whom post-quantum layers are for (by agent ID), and warnings.
+    """Validate the recovery groups, and return them with their post-quantum recipients by agent ID, and warnings.
 
     Raises:
-        RecoveryGroupError: nothing can be archived to these groups.
+        RecoveryGroupError: Nothing can be archived to these groups.
     """
     now = times.now()
     groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], now)
@@ -282,19 +293,22 @@ def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...]
 
 
 def _decode(encoded_certificates: Sequence[str]) -> tuple[bytes, ...]:
+    """Decode base64 certificates, and sort them."""
     return tuple(sorted(canonical.decode(encoded) for encoded in encoded_certificates))
 
 
 def _belongs(decision: Decision) -> bool:
-    """Whether an archived key belongs at its place from now on. A PKCS#12 file is a copy, which may go once it is
-    archived."""
+    """Return whether a key is archived, and is expected to stay at its location from now on.
+
+    A PKCS#12 file is a copy, which may be removed once its key is archived.
+    """
     return decision.state in ("archived", "seal") and decision.row["container"] != "pkcs12"
 
 
 def _make_policy_check(
     task: ControllerTask[protocol.Options],
 ) -> Callable[[str | None], protocol.Refusal | None] | None:
-    """The refusal of the task's policy for a usage; None without a policy."""
+    """Return a function that gives the policy's refusal to archive a key usage, or None if the task has no policy."""
     if task.policy is None:
         return None
     # Imported here, which saves a play without a policy about 50 ms per run.
@@ -309,7 +323,12 @@ def _check_policy(
     groups: tuple[RecoveryGroup, ...],
     layer_warnings: list[str],
 ) -> list[str]:
-    """Warnings of the policy about the recovery groups; raises PolicyRefused. A usage is None if it is unknown."""
+    """Check the recovery groups against the task's policy, and return its warnings or raise PolicyRefused.
+
+    Args:
+        usages: The usage of each key, or None if it is unknown.
+        layer_warnings: The warnings about shares that cannot get their post-quantum layer.
+    """
     if task.policy is None:
         return []
     # Imported here, which saves a play without a policy about 50 ms per run.
@@ -320,7 +339,7 @@ def _check_policy(
 
 
 def check_not_an_agents(rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...]) -> None:
-    """Raise RecoveryGroupError for an agent's own key: the agent, or a lost key, would be needed to open it again."""
+    """Raise RecoveryGroupError if a key belongs to a recovery agent, who would need that very key to recover it."""
     for group in groups:
         for agent in group.agents:
             purposes = {agent.agent_id: "encryption", agent.signer_id: "signing"}
@@ -337,7 +356,7 @@ def check_not_an_agents(rows: Sequence[protocol.FactsRow], groups: tuple[Recover
 
 
 def _note(warnings: list[str]) -> str:
-    """What the event says about evidence that was not looked at; the host's words, so only so many of them."""
+    """Summarize warnings for the event log. Their text comes from the host, so only a short excerpt is kept."""
     if not warnings:
         return ""
     return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
@@ -354,7 +373,11 @@ def _record_refusals(
     vault_facts: KeysInVault,
     event_detail: str,
 ) -> list[str]:
-    """Record the refusals in the vault, and return warnings. Decisions after the first ``listed`` are of old keys."""
+    """Log the refused keys, add those that sign to the signing register, and return warnings.
+
+    Args:
+        listed_count: The number of keys that the task lists. The later decisions are about their old keys.
+    """
     refused = _list_refused(decisions[:listed_count])
     refused_old = _list_refused(decisions[listed_count:])
     warnings = [archive_results.describe_refused_predecessor(decision) for decision in refused_old]

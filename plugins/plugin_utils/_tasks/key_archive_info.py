@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Looking up archives: the public facts of keys in the vault, and what is wrong with their records. No ciphertext."""
+"""Report the public facts of archived keys, and what is wrong with their records. No ciphertext is returned."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import f
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem, RevisionOrProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Keys that are looked up at once.
+#: The number of keys that are looked up at once.
 _KEYS = 500
 
-#: Name of a key and the names of its objects below ``records/``.
+#: A key ID, and the paths of the key's objects below ``records/``.
 _Listed = tuple[str, list[str]]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of key_archive_info.
+    """Look up the selected keys in the vault, and return the public facts of their archives.
 
     Raises:
-        OptionError: when a key ID or the limit cannot be.
+        OptionError: A key ID or the limit is invalid.
     """
     owner = task.params["key_owner"]
     limit = task.params["limit"]
@@ -66,19 +66,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:
-    """Of all revisions: a later one by another host must not hide a host's own archive."""
+    """Return the key owners in all revisions, so that another host's later revision cannot hide an archive."""
     return {revision["key_owner"] for revision in row["revisions"]}
 
 
 def _choose_wanted(task: ControllerTask[protocol.Options]) -> list[str] | None:
-    """The key IDs that are asked for, or None for all."""
+    """Return the key IDs in the option ``keys``, or None if it is not set, which selects all keys."""
     if task.params["keys"] is None:
         return None
     return [item["key_id"] for item in task.params["keys"]]
 
 
 def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
-    """The recovery request whose keys are asked for, verified, or None."""
+    """Read and verify the recovery request that the option ``request_id`` names; return None if it is not set."""
     request_id = task.params["request_id"]
     if request_id is None:
         return None
@@ -88,18 +88,21 @@ def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
 
 
 def _find_place(recovery_request: RecoveryRequest | None, key_id: str) -> str | None:
+    """Return the path or URI to which a recovery request restores a key, or None if it names none."""
     if recovery_request is None:
         return None
     return recovery_request.place_of(key_id) or None
 
 
 def _list_named(vault: Vault, key_ids: Iterable[str]) -> Iterator[_Listed]:
+    """Yield each of these key IDs once, with the vault paths of its records."""
     for key_id in dict.fromkeys(key_ids):
         prefix = paths.record(key_id, 0).removesuffix("0")
         yield key_id, list(vault.list(prefix))
 
 
 def _make_rows(vault: Vault, listing: Iterator[_Listed]) -> Iterator[protocol.ArchiveFacts]:
+    """Yield the facts about each listed key's archive, reading the vault in batches."""
     while paths_by_key := dict(islice(listing, _KEYS)):
         revisions_by_key = records.walk(vault, paths_by_key)
         freezes_by_key = freezes.read_contents(vault, paths_by_key)
@@ -116,7 +119,7 @@ def _make_rows(vault: Vault, listing: Iterator[_Listed]) -> Iterator[protocol.Ar
 
 
 def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | None:
-    """Those of the keys that are in the signing register; None for a credential that may not look there."""
+    """Return the given key IDs that are in the signing register, or None if the credential may not read it."""
     try:
         return signing_register.find_registered(vault, key_ids)
     except VaultForbidden:
@@ -130,6 +133,7 @@ def _make_row(
     frozen_key: freezes.Frozen | None,
     is_registered: bool | None,
 ) -> protocol.ArchiveFacts:
+    """Return the facts about one key's archive: its revisions, certificates, freeze and invalid records."""
     valid = records.list_valid(all_revisions)
     problems = [revision for revision in all_revisions if not isinstance(revision, Record)]
     problems.extend(records.find_problems_of_names(record_paths, len(all_revisions)))
@@ -162,11 +166,12 @@ def _make_row(
 
 
 def _describe(problem: RecordProblem) -> protocol.Problem:
+    """Return the path of an invalid vault object and what is wrong with it, for the module's result."""
     return {"path": problem.path, "text": problem.text}
 
 
 def _find_voiceless(valid: Iterable[Record]) -> Iterator[RecordProblem]:
-    """The revisions that name agents whose word cannot count."""
+    """Yield a problem for each revision with agents whose certificates are unreadable, and who cannot approve."""
     for revision in valid:
         agent_names = revisions.list_voiceless(revision)
         if agent_names:
@@ -176,6 +181,7 @@ def _find_voiceless(valid: Iterable[Record]) -> Iterator[RecordProblem]:
 
 
 def _describe_record(revision: Record) -> protocol.RevisionFacts:
+    """Return the public facts of one revision of an archive record, for the module's result."""
     return {
         "number": revision.number,
         "key_owner": revision.key_owner,
@@ -191,6 +197,7 @@ def _describe_record(revision: Record) -> protocol.RevisionFacts:
 
 
 def _describe_no_record() -> protocol.RevisionFacts:
+    """Return empty record facts, for a key that is not archived."""
     return {
         "number": None,
         "key_owner": None,
@@ -206,6 +213,7 @@ def _describe_no_record() -> protocol.RevisionFacts:
 
 
 def _describe_group(group: RecordedGroup) -> protocol.GroupFacts:
+    """Return the name, threshold and agents of a recovery group, for the module's result."""
     agents = [protocol.AgentFacts(name=agent.name, agent_id=agent.agent_id) for agent in group.agents]
     return {"name": group.name, "threshold": group.threshold, "agents": agents}
 
@@ -215,11 +223,11 @@ def _find_freeze_problems(
     freezes_by_key: Mapping[str, Sequence[bytes]],
     revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]],
 ) -> dict[str, list[RecordProblem]]:
-    """By key ID, the objects among the freezes and lifts of these keys that are none. No reader is stopped by them.
+    """Return, by key ID, the invalid freezes and unfreeze approvals of these keys. They stop no reader.
 
     Args:
-        freezes_of: the freezes of each key, from ``freezes.read_contents``.
-        walked: the revisions of the keys, from ``records.walk``.
+        freezes_by_key: The result of ``freezes.read_contents``.
+        revisions_by_key: The result of ``records.walk``.
     """
     problems = {}
     for key_id, contents in freezes_by_key.items():
@@ -231,6 +239,7 @@ def _find_freeze_problems(
 
 
 def _find_unreadable(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
+    """Yield a problem for each of a key's stored freezes that cannot be parsed."""
     for number, content in enumerate(contents, start=1):
         freeze = freeze_format.parse(key_id, number, content)
         if not freeze.is_readable:
@@ -240,7 +249,7 @@ def _find_unreadable(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordP
 def _find_void(
     vault: Vault, key_id: str, freeze_contents: Sequence[bytes], all_revisions: Iterable[RevisionOrProblem]
 ) -> Iterator[RecordProblem]:
-    """The lifts that count for no revision."""
+    """Yield a problem for each stored approval to unfreeze a key that is not valid for any revision of its record."""
     freeze_id = freeze_format.freeze_id(key_id, freeze_contents)
     agents = list(records.list_agents(records.list_valid(all_revisions)))
     agent_ids_by_path = {}

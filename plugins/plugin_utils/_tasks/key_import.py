@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_import (the host's half is module_utils/_tasks/key_import.py).
+"""The controller side of key_import (the host side is module_utils/_tasks/key_import.py).
 
 1. The host divides the listed files into groups that need no evidence from each other.
 2. For one batch of groups at a time, the host reports the keys with their owners, and key_archive.py archives them.
 3. The report is written. The task fails if a file or key could not be read, or an alarm was raised.
 
-A killed run is repeated: what it has archived has receipts, and is not sealed again.
+A killed run can simply be repeated: the keys that it has archived have receipts, and are not sealed again.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.import_report import ReportRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 
-#: Files in one batch.
+#: The number of files in one batch.
 BATCH = key_archive.CHUNK
 
 
@@ -43,7 +43,7 @@ class _ListedItem(archive_protocol.KeyItem):
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The whole process; returns the task's result."""
+    """Archive the keys in a directory of PKCS#12 files, write the CSV report, and return the task's result."""
     recovery_groups, _recipients, warnings = key_archive.read_groups(task.params)
     with import_report.opened(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
@@ -76,6 +76,7 @@ def _count_files(groups: list[protocol.FileGroup]) -> int:
 
 
 def _make_batches(groups: list[protocol.FileGroup]) -> Iterator[list[protocol.FileGroup]]:
+    """Yield batches of whole file groups, with at most ``BATCH`` files unless a single group has more."""
     batch: list[protocol.FileGroup] = []
     size = 0
     for group in groups:
@@ -94,7 +95,11 @@ def _import_batch(
     groups: list[protocol.FileGroup],
     recovery_groups: tuple[RecoveryGroup, ...],
 ) -> tuple[list[ReportRow], list[str]]:
-    """The host's rows, those of keys with their items of key_archive's results; and warnings."""
+    """Archive the keys in one batch of PKCS#12 files, and return the rows for the report, and warnings.
+
+    Args:
+        state: The plan's digest of the files, with which the host detects changes during the import.
+    """
     facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
     rows: list[protocol.FactsRow] = [_exclude_agents_key(row, recovery_groups) for row in facts.results]
     report_rows = [_make_report_row(row) for row in rows]
@@ -151,10 +156,12 @@ def _make_archive_task(
 
 
 def _make_item(row: protocol.KeyRow) -> _ListedItem:
+    """Return the item of key_archive's option ``keys`` for an imported key."""
     return {**keys_to_archive.make_default_item(row["key"]), "line": row["line"]}
 
 
 def _make_report_row(row: protocol.FactsRow) -> ReportRow:
+    """Convert the host's facts about a file or key to a row of the import report."""
     report_row = ReportRow(file=row["file"], line=row["line"], error=row["error"])
     if "key_id" in row:
         report_row["key_id"] = row["key_id"]
@@ -167,7 +174,7 @@ def _make_report_row(row: protocol.FactsRow) -> ReportRow:
 
 
 def _exclude_agents_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...]) -> protocol.FactsRow:
-    """An agent's own key would fail the whole batch."""
+    """Return the row, with an error if its key belongs to a recovery agent. Such a key would fail the whole batch."""
     if "key_id" not in row:
         return row
     try:
