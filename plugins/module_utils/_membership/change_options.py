@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.succe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_repair import ChangeOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 
@@ -24,15 +25,18 @@ def read(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]
     Raises:
         OptionError, RecoveryGroupError, MissingLibrary: an option is missing, or does not fit.
     """
-    if params["new_group"] is None:
-        if params["lost"] is None or params["successor"] is None:
-            raise OptionError("name lost and successor to replace an agent, or new_group and prover to replace a group")
-        successor = read_successor(params["successor"])
-        layer = read_layer_certificate(params["successor"])
-        return successor, {successor.agent_id: layer} if layer else {}
-    if params["lost"] is not None or params["successor"] is not None:
-        raise OptionError("new_group: replaces the whole group; leave out lost and successor")
-    return read_new_group(params["new_group"], params["prover"], params["minimum_threshold"])
+    if params["new_group"] is not None:
+        if params["lost"] is not None or params["successor"] is not None:
+            raise OptionError("new_group: replaces the whole group; leave out lost and successor")
+        return read_new_group(params["new_group"], params["prover"], params["minimum_threshold"])
+
+    if params["lost"] is None or params["successor"] is None:
+        raise OptionError("name lost and successor to replace an agent, or new_group and prover to replace a group")
+    successor = read_successor(params["successor"])
+    kem_certificate = read_layer_certificate(params["successor"])
+    if not kem_certificate:
+        return successor, {}
+    return successor, {successor.agent_id: kem_certificate}
 
 
 def read_new_group(
@@ -43,14 +47,24 @@ def read_new_group(
         (group,) = parse_groups([new_group], minimum_threshold, None)
     except RecoveryGroupError as error:
         raise RecoveryGroupError(f"new_group: {error}") from error
-    prover_id = next((agent.agent_id for agent in group.agents if agent.name == prover), "")
-    if not prover_id:
-        names = ", ".join(agent.name for agent in group.agents)
-        raise OptionError(f"prover: must be an agent of new_group ({names}), not {prover!r}")
-    options = {agent["name"]: agent for agent in new_group["agents"]}
-    layers = {agent.agent_id: read_layer_certificate(options[agent.name]) for agent in group.agents}
-    new = make_new_group(group, prover_id, layers[prover_id])
-    return new, {agent_id: layer for agent_id, layer in layers.items() if layer}
+    prover_id = _get_prover_id(group, prover)
+
+    agent_options = {agent["name"]: agent for agent in new_group["agents"]}
+    kem_certificates = {}
+    for agent in group.agents:
+        certificate = read_layer_certificate(agent_options[agent.name])
+        if certificate:
+            kem_certificates[agent.agent_id] = certificate
+    return make_new_group(group, prover_id, kem_certificates.get(prover_id, b"")), kem_certificates
+
+
+def _get_prover_id(group: RecoveryGroup, prover: str | None) -> str:
+    """Return the ID of the agent whom the option ``prover`` names, or raise OptionError if the group has none."""
+    for agent in group.agents:
+        if agent.name == prover:
+            return agent.agent_id
+    names = ", ".join(agent.name for agent in group.agents)
+    raise OptionError(f"prover: must be an agent of new_group ({names}), not {prover!r}")
 
 
 def read_layer_certificate(option: AgentOption) -> bytes:
@@ -67,8 +81,7 @@ def read_layer_certificate(option: AgentOption) -> bytes:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
 
     post_quantum_keys.import_library()
-    where = "successor: post_quantum_certificate"
-    return post_quantum_layer.read_certificate(certificate, where, None)
+    return post_quantum_layer.read_certificate(certificate, "successor: post_quantum_certificate", None)
 
 
 def read_successor(option: AgentOption) -> Successor:

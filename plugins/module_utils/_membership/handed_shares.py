@@ -35,7 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def seal_all(
-    revision: Record, messages: dict[str, bytes], keys: release.AgentKeys, successor: Successor, layer_for: bytes = b""
+    revision: Record,
+    messages: dict[str, bytes],
+    keys: release.AgentKeys,
+    successor: Successor,
+    kem_certificate: bytes = b"",
 ) -> tuple[list[HandedShare], list[KeyopsError]]:
     """The agent's shares of one revision, for its successor; and why others could not be handed over.
 
@@ -50,31 +54,35 @@ def seal_all(
             _check_free(revision, group, agent, successor)
             share = release.open_share(revision, group, agent, messages, keys)
             readdressed = _readdress(share, keys, successor)
-            handed.append(seal(readdressed, revision.number, successor.encryption_certificate, layer_for))
+            handed.append(seal(readdressed, revision.number, successor.encryption_certificate, kem_certificate))
         except (RecoveryError, FormatError) as error:
             problems.append(error)
     return handed, problems
 
 
-def seal(share: Share, number: int, encryption_certificate: bytes, layer_for: bytes = b"") -> HandedShare:
+def seal(
+    share: Share, revision_number: int, encryption_certificate: bytes, kem_certificate: bytes = b""
+) -> HandedShare:
     """A share of this revision for whoever has the certificate, with a post-quantum layer if there is one for that."""
     message = cms_seal.seal_to_certificate(share_text.dump(share), encryption_certificate)
-    handed = HandedShare(share.key_id, number, share.group, message)
-    if not layer_for:
+    handed = HandedShare(share.key_id, revision_number, share.group, message)
+    if not kem_certificate:
         return handed
     # Not at the top: many agents have no such key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
-    layered = post_quantum_layer.add_layer(message, post_quantum_layer.read_recipient(layer_for))
+    layered = post_quantum_layer.add_layer(message, post_quantum_layer.read_recipient(kem_certificate))
     return replace(handed, message=layered, message_digest=handed.digest)
 
 
-def _check_free(revision: Record, group: RecordedGroup, leaving: RecordedAgent, successor: Successor) -> None:
+def _check_free(revision: Record, group: RecordedGroup, departing: RecordedAgent, successor: Successor) -> None:
     """Raise RecordMismatch for a successor who is an agent of the group already: one person would have two shares."""
-    signer = key_id_of_certificate(successor.signing_certificate)
+    successor_signer_id = key_id_of_certificate(successor.signing_certificate)
     for agent in group.agents:
-        ids = (agent.agent_id, key_id_of_certificate(agent.signing_certificate))
-        if agent is not leaving and (agent.name == successor.name or set(ids) & {successor.agent_id, signer}):
+        key_ids = {agent.agent_id, key_id_of_certificate(agent.signing_certificate)}
+        if agent is departing:
+            continue
+        if agent.name == successor.name or successor.agent_id in key_ids or successor_signer_id in key_ids:
             raise RecordMismatch(
                 f"record {revision.key_id[:16]}.../{revision.number}: {successor.name!r} is already an agent of the "
                 f"group {group.name!r}, and no agent may hold two shares of one key: choose another successor"
@@ -97,12 +105,15 @@ def open_handed(handed: HandedShare, keys: release.AgentKeys, encryption_certifi
     Raises:
         OpenError, FormatError: it does not open, or is no share.
     """
-    message = release.remove_layer(handed.message, handed.digest, keys) if handed.message_digest else handed.message
-    return share_text.parse(cms_open.open_with_key(message, keys.encryption_key, encryption_certificate))
+    message = handed.message
+    if handed.message_digest:
+        message = release.remove_layer(message, handed.digest, keys)
+    plaintext = cms_open.open_with_key(message, keys.encryption_key, encryption_certificate)
+    return share_text.parse(plaintext)
 
 
 def check_handed(
-    handed: HandedShare, revision: Record, leaving: RecordedAgent, keys: release.AgentKeys, successor: Successor
+    handed: HandedShare, revision: Record, departing: RecordedAgent, keys: release.AgentKeys, successor: Successor
 ) -> None:
     """Open a share as the successor, and compare it with the record.
 
@@ -111,12 +122,20 @@ def check_handed(
         ShareMismatch: it is not the share that the leaving agent had.
         WrappedKeyNotProven, AgentUnknown: of a key from a token, its session key is not usable.
     """
-    group = next((group for group in revision.groups if group.name == handed.group and leaving in group.agents), None)
-    if group is None:
-        raise ShareMismatch(f"record {revision.key_id[:16]}.../{revision.number} has no such agent in that group")
+    group = _get_group(revision, handed.group, departing)
     share = open_handed(handed, keys, successor.encryption_certificate)
-    check_share(share, revision, group, replace(leaving, name=successor.name, agent_id=successor.agent_id))
+    expected_agent = replace(departing, name=successor.name, agent_id=successor.agent_id)
+    check_share(share, revision, group, expected_agent)
     if share.wrapped:
+        # Imported lazily, because only keys from tokens need it.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
         wrapped_key_open.open_proven(share, keys.wrapping_key)
+
+
+def _get_group(revision: Record, name: str, agent: RecordedAgent) -> RecordedGroup:
+    """Return the revision's recovery group that has this name and this agent, or raise ShareMismatch."""
+    for group in revision.groups:
+        if group.name == name and agent in group.agents:
+            return group
+    raise ShareMismatch(f"record {revision.key_id[:16]}.../{revision.number} has no such agent in that group")

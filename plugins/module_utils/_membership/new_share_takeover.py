@@ -85,104 +85,136 @@ class _Work:
     statements: successions.Statements
     keys: release.AgentKeys
 
-    def take(self, task: tuple[int, int]) -> _Outcome:
+    def take(self, indexes: tuple[int, int]) -> _Outcome:
         """Check a share, named by the numbers of its handover and of its place there."""
-        envelope, shares = self.handovers[task[0]]
+        handover_index, offset = indexes
+        envelope, shares = self.handovers[handover_index]
         try:
-            return self._take(shares[task[1]], envelope)
+            return self._take(shares[offset], envelope)
         except (RecoveryError, FormatError) as error:
             return _Outcome(problem=str(error))
 
     def _take(self, handed: HandedShare, envelope: bytes) -> _Outcome:
-        revision, before = self._find_place(handed)
-        if not any(successions.read_word(envelope, agent.signing_certificate) for agent in before.agents):  # 1
+        revision, old_group = self._find_place(handed)
+        if not any(successions.read_word(envelope, agent.signing_certificate) for agent in old_group.agents):  # 1
             raise SignatureInvalid("no agent of the group has signed this handover")
-        if self.new not in successions.list_agreed(before, self.new.agent_id, self.statements):
-            raise QuorumNotReached(f"too few agents of the group {before.name!r} have approved this new group")
+        if self.new not in successions.list_agreed(old_group, self.new.agent_id, self.statements):
+            raise QuorumNotReached(f"too few agents of the group {old_group.name!r} have approved this new group")
+
         share = handed_shares.open_handed(handed, self.keys, self._find_self().encryption_certificate)  # 2
-        after = new_shares.propose_group(before, self.new, share.share_digests)
-        check_share(share, revision, after, next(each for each in after.agents if each.agent_id == self.keys.agent_id))
+        proposed = new_shares.propose_group(old_group, self.new, share.share_digests)
+        own_entry = next(agent for agent in proposed.agents if agent.agent_id == self.keys.agent_id)
+        check_share(share, revision, proposed, own_entry)
         if share.wrapped:
             # Not at the top: agents of keys from files load nothing of it.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
             wrapped_key_open.open_proven(share, self.keys.wrapping_key)
+
         if self.keys.agent_id == self.new.prover_id:  # 3
-            new_shares.prove(revision, before, after, chain([share], self._open_released(handed.place)))
+            available_shares = chain([share], self._open_released(handed.place))
+            new_shares.prove(revision, old_group, proposed, available_shares)
             to_prover = None
         else:
-            to = (self.new.prover.encryption_certificate, self.new.prover_layer)
-            to_prover = handed_shares.seal(share, revision.number, *to)
-        digests = (share_text.hash_values(share.values), share_text.hash_values(share.share_digests))
-        return _Outcome(TakenShare(*handed.place, handed.digest, *digests), to_prover)
+            certificate = self.new.prover.encryption_certificate
+            to_prover = handed_shares.seal(share, revision.number, certificate, self.new.prover_layer)
+
+        taken = TakenShare(
+            key_id=handed.key_id,
+            record=handed.record,
+            group=handed.group,
+            share=handed.digest,
+            share_digest=share_text.hash_values(share.values),
+            share_digests=share_text.hash_values(share.share_digests),
+        )
+        return _Outcome(taken, to_prover)
 
     def _find_place(self, handed: HandedShare) -> tuple[Record, RecordedGroup]:
         revision = self.known.get(handed.key_id, {}).get(handed.record)
-        for group in revision.groups if revision else ():
-            if revision and group.name == handed.group == self.new.name:
-                return revision, group
+        if revision is not None:
+            for group in revision.groups:
+                if group.name == handed.group == self.new.name:
+                    return revision, group
         raise ShareMismatch("the vault has no such revision with that group")
 
     def _find_self(self) -> Successor:
-        own = (self.keys.name, self.keys.agent_id, self.keys.signer_id)
+        own_identity = (self.keys.name, self.keys.agent_id, self.keys.signer_id)
         for agent in self.new.agents:
-            if (agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate)) == own:
+            if (agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate)) == own_identity:
                 return agent
         raise ShareMismatch(f"the new group has no agent {self.keys.name!r} with these keys")
 
-    def _open_released(self, place: tuple[str, int, str]) -> Iterator[Share]:
+    def _open_released(self, group_ref: successions.Place) -> Iterator[Share]:
         """Who released a share does not matter: its digest says whether it is the right one."""
         certificate = self.new.prover.encryption_certificate
         new_ids = {agent.agent_id for agent in self.new.agents}
-        # Those of the recipient first: all of them are needed, and of the new agents' only some.
-        for dummy, dummy2, handed in sorted(self.released.get(place, ()), key=lambda item: item[0] in new_ids):
-            with contextlib.suppress(RecoveryError, FormatError):  # no share
-                yield handed_shares.open_handed(handed, self.keys, certificate)
+        # The forwarded old shares come first, because all of them are needed, but only some of the new agents' shares.
+        releases = sorted(self.released.get(group_ref, ()), key=lambda item: item.signer_id in new_ids)
+        for item in releases:
+            with contextlib.suppress(RecoveryError, FormatError):  # not a valid share
+                yield handed_shares.open_handed(item.share, self.keys, certificate)
 
 
 def run(
-    relay: TakeOverGroupRequest, known: Known, keys: release.AgentKeys, processes: int
+    relay: TakeOverGroupRequest, revisions: Known, keys: release.AgentKeys, processes: int
 ) -> FlowResult[TakeOverGroupReply, Row]:
     """See the module's docstring."""
     group_id = relay["predecessor_id"]
+    work = _parse_request(relay, revisions, keys)
+    indexes = []
+    for handover_index, (_envelope, shares) in enumerate(work.handovers):
+        for offset in range(len(shares)):
+            indexes.append((handover_index, offset))
+
+    outgoing = OutgoingShares(group_id, work.new)
+    taken_by_handover: dict[int, list[TakenShare]] = {}
+    results: list[Row] = []
+    outcomes = process_pool.work_in_order(work.take, indexes, processes)
+    for (handover_index, offset), outcome in zip(indexes, outcomes):
+        _envelope, shares = work.handovers[handover_index]
+        results.append(_build_row(shares[offset], outcome))
+        if outcome.taken:
+            taken_by_handover.setdefault(handover_index, []).append(outcome.taken)
+        if outcome.to_prover:
+            outgoing.release(work.new.prover_id, outcome.to_prover)
+
+    takeovers = []
+    for taken in taken_by_handover.values():
+        envelope = takeover_statement.sign_takeover(keys.agent_id, group_id, taken, keys.signing_key)
+        takeovers.append(canonical.encode(envelope))
+    signed = outgoing.sign(keys.signing_key)
+    reply = TakeOverGroupReply(takeovers=takeovers, **signed)
+    return FlowResult(bool(takeovers), results, relay=reply)
+
+
+def _parse_request(relay: TakeOverGroupRequest, revisions: Known, keys: release.AgentKeys) -> _Work:
+    """Decode the handovers, released shares and approvals that the controller has sent, without verifying them."""
+    group_id = relay["predecessor_id"]
     envelopes = [canonical.decode(text) for text in relay["handovers"]]
-    handovers = [(envelope, Handover.read_unverified(envelope)) for envelope in envelopes]
-    new = handovers[0][1].successor
-    if not isinstance(new, NewGroup):
+    handovers = [Handover.read_unverified(envelope) for envelope in envelopes]
+    new_group = handovers[0].successor
+    if not isinstance(new_group, NewGroup):
         raise FormatError("the handover names no new group")
-    if new.prover_layer:
+    if new_group.prover_layer:
         # Not at the top: many agents have no such key.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
         post_quantum_keys.import_library()
-    released = released_shares.read(relay["released"], group_id, new, keys.agent_id)
-    statements = {
-        (group_id, agent_id): [canonical.decode(text) for text in texts]
-        for agent_id, texts in relay["statements"].items()
-    }
-    shares = [(envelope, handover.shares) for envelope, handover in handovers]
-    work = _Work(shares, new, known, released, statements, keys)
-    outgoing = OutgoingShares(group_id, new)
-    taken: dict[int, list[TakenShare]] = {}
-    results: list[Row] = []
-    tasks = [(number, place) for number, (dummy, each) in enumerate(shares) for place in range(len(each))]
-    for (number, place), outcome in zip(tasks, process_pool.work_in_order(work.take, tasks, processes)):
-        handed = shares[number][1][place]
-        row = Row(
-            key_id=handed.key_id,
-            record=handed.record,
-            group=handed.group,
-            changed=outcome.taken is not None,
-            problem=outcome.problem,
-        )
-        results.append(row)
-        if outcome.taken:
-            taken.setdefault(number, []).append(outcome.taken)
-        if outcome.to_prover:
-            outgoing.release(new.prover_id, outcome.to_prover)
-    takeovers = [
-        canonical.encode(takeover_statement.sign_takeover(keys.agent_id, group_id, each, keys.signing_key))
-        for each in taken.values()
-    ]
-    reply = TakeOverGroupReply(takeovers=takeovers, **outgoing.sign(keys.signing_key))
-    return FlowResult(bool(takeovers), results, relay=reply)
+
+    released = released_shares.read(relay["released"], group_id, new_group, keys.agent_id)
+    statements = {}
+    for agent_id, texts in relay["statements"].items():
+        statements[group_id, agent_id] = [canonical.decode(text) for text in texts]
+    shares = [(envelope, handover.shares) for envelope, handover in zip(envelopes, handovers)]
+    return _Work(shares, new_group, revisions, released, statements, keys)
+
+
+def _build_row(handed: HandedShare, outcome: _Outcome) -> Row:
+    """Return the result row that reports whether one share was accepted."""
+    return Row(
+        key_id=handed.key_id,
+        record=handed.record,
+        group=handed.group,
+        changed=outcome.taken is not None,
+        problem=outcome.problem,
+    )

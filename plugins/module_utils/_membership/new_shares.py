@@ -38,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 
 
-def make(old: Mapping[str, Share], own: Share, new: NewGroup, keys: release.AgentKeys) -> list[Share]:
+def make(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys: release.AgentKeys) -> list[Share]:
     """The shares of the new group's agents, in their order.
 
     Args:
@@ -49,47 +49,52 @@ def make(old: Mapping[str, Share], own: Share, new: NewGroup, keys: release.Agen
         WrappedKeyNotProven: its session key is not usable.
         MissingLibrary: without Cryptodome.
     """
-    secret = shares_combine.combine(own.threshold, [share.values for share in old.values()])
-    values = shares_split.split(secret, new.threshold, len(new.agents))
-    common = replace(own, threshold=new.threshold, agents=len(new.agents))
-    digests = tuple(share_text.hash_values(lines) for lines in values)
-    shares = [
-        replace(common, agent_id=agent.agent_id, values=lines, share_digests=digests)
-        for agent, lines in zip(new.agents, values)
-    ]
+    secret = shares_combine.combine(own.threshold, [share.values for share in old_shares.values()])
+    values_by_agent = shares_split.split(secret, new_group.threshold, len(new_group.agents))
+    template = replace(own, threshold=new_group.threshold, agents=len(new_group.agents))
+    digests = tuple(share_text.hash_values(values) for values in values_by_agent)
+
+    shares = []
+    for agent, values in zip(new_group.agents, values_by_agent):
+        shares.append(replace(template, agent_id=agent.agent_id, values=values, share_digests=digests))
     if not own.wrapped:
         return shares
+
     # Not at the top: agents of keys from files load nothing of it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.open_proven(own, keys.wrapping_key)
-    return [
-        wrapped_key_open.readdress(share, session_key, agent.agent_id, agent.wrapping_certificate)
-        for share, agent in zip(shares, new.agents)
-    ]
+    rewrapped = []
+    for share, agent in zip(shares, new_group.agents):
+        rewrapped.append(wrapped_key_open.readdress(share, session_key, agent.agent_id, agent.wrapping_certificate))
+    return rewrapped
 
 
-def propose_group(before: RecordedGroup, new: NewGroup, share_digests: tuple[str, ...]) -> RecordedGroup:
+def propose_group(old_group: RecordedGroup, new_group: NewGroup, share_digests: tuple[str, ...]) -> RecordedGroup:
     """The new group as a record would name it, but for the sealed shares.
 
     Raises:
         ShareMismatch: there is not one digest for every agent.
     """
-    if len(share_digests) != len(new.agents):
+    if len(share_digests) != len(new_group.agents):
         raise ShareMismatch(
-            f"group {new.name!r} has {len(new.agents)} agents, but there are {len(share_digests)} shares"
+            f"group {new_group.name!r} has {len(new_group.agents)} agents, but there are {len(share_digests)} shares"
         )
-    agents = tuple(
-        RecordedAgent(
-            *(agent.name, agent.agent_id, agent.encryption_certificate, agent.signing_certificate, digest),
+    agents = []
+    for agent, digest in zip(new_group.agents, share_digests):
+        recorded = RecordedAgent(
+            name=agent.name,
+            agent_id=agent.agent_id,
+            encryption_certificate=agent.encryption_certificate,
+            signing_certificate=agent.signing_certificate,
+            share_digest=digest,
             wrapping_certificate=agent.wrapping_certificate,
         )
-        for agent, digest in zip(new.agents, share_digests)
-    )
-    return RecordedGroup(before.name, new.threshold, before.kek_id, agents)
+        agents.append(recorded)
+    return RecordedGroup(old_group.name, new_group.threshold, old_group.kek_id, tuple(agents))
 
 
-def prove(revision: Record, before: RecordedGroup, after: RecordedGroup, shares: Iterable[Share]) -> None:
+def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, shares: Iterable[Share]) -> None:
     """See that new shares are right.
 
     Args:
@@ -100,55 +105,68 @@ def prove(revision: Record, before: RecordedGroup, after: RecordedGroup, shares:
         QuorumNotReached: there are fewer.
         ShareMismatch: the new shares do not fit each other, or are of another secret than the old ones.
     """
-    new: dict[int, tuple[str, ...]] = {}
-    old: dict[int, tuple[str, ...]] = {}
-    for share in shares:  # each costs an operation with the agent's key
-        if len(new) >= after.threshold and len(old) >= before.threshold - 1:
+    old_needed = old_group.threshold - 1
+    new_values: dict[int, tuple[str, ...]] = {}
+    old_values: dict[int, tuple[str, ...]] = {}
+    for share in shares:  # each one costs an operation with the agent's private key
+        if len(new_values) >= new_group.threshold and len(old_values) >= old_needed:
             break
-        new.update(_list_values(revision, after, share))
-        old.update(_list_values(revision, before, share))
-    if len(new) < after.threshold:
+        new_values.update(_list_values(revision, new_group, share))
+        old_values.update(_list_values(revision, old_group, share))
+
+    if len(new_values) < new_group.threshold:
         raise QuorumNotReached(
-            f"{len(new)} of {after.threshold} new agents have released their new shares of key "
+            f"{len(new_values)} of {new_group.threshold} new agents have released their new shares of key "
             f"{revision.key_id[:16]}...: the others must take over first"
         )
-    if len(old) < before.threshold - 1:
+    if len(old_values) < old_needed:
         raise QuorumNotReached(f"the recipient has forwarded too few old shares of key {revision.key_id[:16]}...")
+
     # 1.
-    _require_fit(after, new, "the new shares are inconsistent: the recipient created invalid shares")
-    # 2.
-    secret = shares_combine.combine(after.threshold, list(new.values()))
-    old = dict(list(old.items())[: before.threshold - 1])
-    old[0] = (secret.hex(),) if before.threshold == 1 else tuple(f"0-{half.hex()}" for half in _halve(secret))
-    _require_fit(
-        before, old, "the new shares belong to a different secret than the old ones and could not recover the key", 1
-    )
+    _require_fit(new_group, new_values, "the new shares are inconsistent: the recipient created invalid shares")
+
+    # 2. The secret is the value of the polynomial at index 0, so it can serve as one more old share.
+    secret = shares_combine.combine(new_group.threshold, list(new_values.values()))
+    old_values = _take_first(old_values, old_needed)
+    if old_group.threshold == 1:
+        old_values[0] = (secret.hex(),)
+    else:
+        old_values[0] = tuple(f"0-{block.hex()}" for block in _halve(secret))
+    problem = "the new shares belong to a different secret than the old ones and could not recover the key"
+    _require_fit(old_group, old_values, problem, max_checks=1)
 
 
 def _halve(secret: bytes) -> tuple[bytes, bytes]:
     return secret[: shares_split.HALF], secret[shares_split.HALF :]
 
 
+def _take_first(values: Mapping[int, tuple[str, ...]], count: int) -> dict[int, tuple[str, ...]]:
+    """Return the first ``count`` entries of a mapping from share index to share values."""
+    return dict(list(values.items())[:count])
+
+
 def _list_values(revision: Record, group: RecordedGroup, share: Share) -> dict[int, tuple[str, ...]]:
     """By its place the values of a share that is one of this group; nothing of any other."""
-    for place, agent in enumerate(group.agents, start=1):
+    for share_index, agent in enumerate(group.agents, start=1):
         if agent.agent_id == share.agent_id and share.share_digests == group.share_digests:
-            with contextlib.suppress(RecoveryError):  # a bad share does not count
+            with contextlib.suppress(RecoveryError):  # an invalid share does not count
                 check_share(share, revision, group, agent)
-                return {place: share.values}
+                return {share_index: share.values}
     return {}
 
 
-def _require_fit(group: RecordedGroup, known: Mapping[int, tuple[str, ...]], problem: str, most: int = 255) -> None:
+def _require_fit(
+    group: RecordedGroup, values_by_index: Mapping[int, tuple[str, ...]], problem: str, max_checks: int = 255
+) -> None:
     """Raise ShareMismatch unless m values of a group give those of its other agents.
 
     Args:
         most: how many of the others are looked at.
     """
-    chosen = dict(list(known.items())[: group.threshold])
+    chosen = _take_first(values_by_index, group.threshold)
     values = list(chosen.values())
-    others = [place for place in range(1, len(group.agents) + 1) if place not in chosen]
-    for place in others[:most]:
-        worked_out = shares_combine.work_out(group.threshold, values, place)
-        if share_text.hash_values(worked_out) != group.agents[place - 1].share_digest:
+    other_indexes = [index for index in range(1, len(group.agents) + 1) if index not in chosen]
+    for share_index in other_indexes[:max_checks]:
+        computed = shares_combine.work_out(group.threshold, values, share_index)
+        if share_text.hash_values(computed) != group.agents[share_index - 1].share_digest:
             raise ShareMismatch(problem)

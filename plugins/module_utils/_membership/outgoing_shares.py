@@ -22,8 +22,8 @@ class OutgoingShares:
         left_id: of the agent, or of the group, whose place the successor takes.
     """
 
-    def __init__(self, left_id: str, successor: Successor | NewGroup) -> None:
-        self._left_id = left_id
+    def __init__(self, replaced_id: str, successor: Successor | NewGroup) -> None:
+        self._left_id = replaced_id
         self._successor = successor
         self._handed: dict[str, list[HandedShare]] = {}
         self._released: dict[str, list[HandedShare]] = {}
@@ -41,11 +41,13 @@ class OutgoingShares:
 
     def sign(self, signing_key: Any) -> OutgoingStatements:
         """Sign the statements with a cryptography private key object."""
-        return {
-            "handovers": {to: self._sign(items, signing_key, "") for to, items in self._handed.items()},
-            "releases": {to: self._sign(items, signing_key, to) for to, items in self._released.items()},
-        }
+        signed = OutgoingStatements(handovers={}, releases={})
+        for agent_id, shares in self._handed.items():
+            signed["handovers"][agent_id] = self._sign(shares, signing_key, "")
+        for agent_id, shares in self._released.items():
+            signed["releases"][agent_id] = self._sign(shares, signing_key, agent_id)
+        return signed
 
     def _sign(self, shares: list[HandedShare], signing_key: Any, recipient_id: str) -> list[str]:
-        signed = handover_statement.sign_handover(self._left_id, self._successor, shares, signing_key, recipient_id)
-        return [canonical.encode(envelope) for envelope in signed]
+        envelopes = handover_statement.sign_handover(self._left_id, self._successor, shares, signing_key, recipient_id)
+        return [canonical.encode(envelope) for envelope in envelopes]

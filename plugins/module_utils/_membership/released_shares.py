@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -29,26 +30,38 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.hando
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
-#: By place the shares there: ID of who released it, the signed statement, the sealed share.
-Released = Mapping[tuple[str, int, str], Sequence[tuple[str, bytes, HandedShare]]]
+
+class ReleasedShare(NamedTuple):
+    """An encrypted share, with the unverified statement that contains it and the ID of its claimed signer."""
+
+    signer_id: str
+    envelope: bytes
+    share: HandedShare
 
 
-def read(relayed: Mapping[str, Sequence[str]], left_id: str, successor: Successor | NewGroup, own_id: str) -> Released:
+#: The released shares, by key ID, revision number and group name.
+Released = Mapping[successions.Place, Sequence[ReleasedShare]]
+
+
+def read(
+    relayed: Mapping[str, Sequence[str]], replaced_id: str, successor: Successor | NewGroup, own_id: str
+) -> Released:
     """What was released to this agent for this purpose.
 
     Args:
         relayed: by the ID of who released them, the statements in base64.
         left_id: of the agent, or of the group, whose place the successor takes.
     """
-    released: dict[tuple[str, int, str], list[tuple[str, bytes, HandedShare]]] = {}
-    for agent_id, texts in relayed.items():
+    released: dict[successions.Place, list[ReleasedShare]] = {}
+    for signer_id, texts in relayed.items():
         for text in texts:
             envelope = canonical.decode(text)
-            with contextlib.suppress(FormatError):  # whatever that is, it releases nothing
+            with contextlib.suppress(FormatError):  # a malformed statement releases nothing
                 handover = Handover.read_unverified(envelope)
-                if (handover.agent_id, handover.successor, handover.recipient_id) == (left_id, successor, own_id):
-                    for share in handover.shares:
-                        released.setdefault(share.place, []).append((agent_id, envelope, share))
+                if (handover.agent_id, handover.successor, handover.recipient_id) != (replaced_id, successor, own_id):
+                    continue
+                for share in handover.shares:
+                    released.setdefault(share.place, []).append(ReleasedShare(signer_id, envelope, share))
     return released
 
 
@@ -62,14 +75,16 @@ def gather(
     """
     shares = {own.agent_id: own}
     members = {agent.agent_id: agent for agent in group.agents}
-    for agent_id, envelope, handed in released.get((revision.key_id, revision.number, group.name), ()):
-        signer = members.get(agent_id)
+    group_ref = (revision.key_id, revision.number, group.name)
+    for signer_id, envelope, handed in released.get(group_ref, ()):
+        signer = members.get(signer_id)
         if signer is None or successions.read_word(envelope, signer.signing_certificate) is None:
             continue
-        with contextlib.suppress(RecoveryError, FormatError):  # a bad share does not count
+        with contextlib.suppress(RecoveryError, FormatError):  # an invalid share does not count
             share = handed_shares.open_handed(handed, keys, members[keys.agent_id].encryption_certificate)
             check_share(share, revision, group, signer)
-            shares[agent_id] = share
+            shares[signer_id] = share
+
     if len(shares) < group.threshold:
         raise QuorumNotReached(
             f"{len(shares)} of {group.threshold} agents have released their shares of key {revision.key_id[:16]}..."

@@ -59,73 +59,91 @@ class Word:
 
 def list_pairs(revisions: Sequence[Record]) -> set[Pair]:
     """The pairs whose statements say whether any of these revisions is superseded."""
-    pairs: set[Pair] = set()
+    statement_keys: set[Pair] = set()
     for earlier, later in _list_candidates(revisions):
         for before, after in _list_changes(earlier, later):
-            if _is_same_secret(before, after):
-                new = [new.agent_id for old, new in zip(before.agents, after.agents) if old != new]
-                pairs.update((agent_id, signer.agent_id) for agent_id in new for signer in before.agents)
-            if not _is_same_secret(before, after) or before.threshold == 1:  # where all have the same share
-                pairs.update(
-                    list_group_pairs(before, identify_group(after), (agent.agent_id for agent in after.agents))
-                )
-    return pairs
+            has_same_shares = _is_same_secret(before, after)
+            if has_same_shares:
+                for _old, new in _list_replaced_agents(before, after):
+                    statement_keys.update((new.agent_id, signer.agent_id) for signer in before.agents)
+            # With a threshold of 1 all agents have the same share, so a resharing can leave the digests unchanged.
+            if not has_same_shares or before.threshold == 1:
+                new_ids = [agent.agent_id for agent in after.agents]
+                statement_keys.update(list_group_pairs(before, identify_group(after), new_ids))
+    return statement_keys
 
 
-def list_group_pairs(before: RecordedGroup, group_id: str, agent_ids: Iterable[str]) -> set[Pair]:
+def list_group_pairs(old_group: RecordedGroup, group_id: str, new_agent_ids: Iterable[str]) -> set[Pair]:
     """The pairs whose statements say whether a new group, with these agents, follows a group."""
-    return {(group_id, agent_id) for agent_id in (*agent_ids, *(agent.agent_id for agent in before.agents))}
+    signer_ids = list(new_agent_ids)
+    signer_ids += [agent.agent_id for agent in old_group.agents]
+    return {(group_id, signer_id) for signer_id in signer_ids}
 
 
 def find_superseded(revisions: Sequence[Record], statements: Statements) -> frozenset[int]:
     """Numbers of the superseded revisions of one key."""
-    followed = [
-        (earlier, later)
-        for earlier, later in _list_candidates(revisions)
-        if (changes := _list_changes(earlier, later))
-        and all(_has_followed(earlier, before, after, statements) for before, after in changes)
-    ]
-    superseded = {earlier.number for earlier, dummy in followed}
-    # Some of the changes alone are superseded by all of them: who has agreed to one may have left by another.
-    between = {middle.number for pair in followed for middle in revisions if _is_between(middle, *pair)}
-    return frozenset(superseded | between)
+    superseded = set()
+    for earlier, later in _list_candidates(revisions):
+        if not _supersedes(later, earlier, statements):
+            continue
+        superseded.add(earlier.number)
+        # A revision with only some of the changes is superseded too. Its own statements may not suffice, because an
+        # agent who approved one change may have left through another.
+        for middle in revisions:
+            if _is_between(middle, earlier, later):
+                superseded.add(middle.number)
+    return frozenset(superseded)
+
+
+def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:
+    """Return whether the revisions differ in their recovery groups, and signed statements authorize every change."""
+    changes = _list_changes(earlier, later)
+    if not changes:
+        return False
+    return all(_has_followed(earlier, before, after, statements) for before, after in changes)
 
 
 def _is_between(middle: Record, earlier: Record, later: Record) -> bool:
     """Whether a revision has each agent from the earlier or from the later of two others, and is neither of them."""
     if middle.sealed_key != later.sealed_key or middle.groups in (earlier.groups, later.groups):
         return False
-    pairs = list(zip(earlier.groups, middle.groups, later.groups))
-    return len(earlier.groups) == len(middle.groups) == len(later.groups) and all(
-        (first.name, first.kek_id) == (group.name, group.kek_id)
-        and _is_same_secret(first, group)
-        and _is_same_secret(group, last)
-        and all(agent in (old, new) for old, agent, new in zip(first.agents, group.agents, last.agents))
-        for first, group, last in pairs
-    )
+    if not len(earlier.groups) == len(middle.groups) == len(later.groups):
+        return False
+
+    for first, group, last in zip(earlier.groups, middle.groups, later.groups):
+        if (first.name, first.kek_id) != (group.name, group.kek_id):
+            return False
+        if not _is_same_secret(first, group) or not _is_same_secret(group, last):
+            return False
+        for old, agent, new in zip(first.agents, group.agents, last.agents):
+            if agent not in (old, new):
+                return False
+    return True
 
 
 def _list_candidates(revisions: Sequence[Record]) -> Iterator[tuple[Record, Record]]:
-    return (
-        (earlier, later)
-        for earlier in revisions
-        for later in revisions
-        if earlier.number < later.number and earlier.sealed_key == later.sealed_key
-    )
+    for earlier in revisions:
+        for later in revisions:
+            if earlier.number < later.number and earlier.sealed_key == later.sealed_key:
+                yield earlier, later
 
 
 def _list_changes(earlier: Record, later: Record) -> list[_Change]:
     """Each group that another one has replaced; empty when more than that is different, or nothing."""
     if len(earlier.groups) != len(later.groups):
         return []
-    pairs = list(zip(earlier.groups, later.groups))
-    if any((before.name, before.kek_id) != (after.name, after.kek_id) for before, after in pairs):
-        return []
-    return [
-        (before, after)
-        for before, after in pairs
-        if before.agents != after.agents or not _is_same_secret(before, after)
-    ]
+    changes = []
+    for before, after in zip(earlier.groups, later.groups):
+        if (before.name, before.kek_id) != (after.name, after.kek_id):
+            return []
+        if before.agents != after.agents or not _is_same_secret(before, after):
+            changes.append((before, after))
+    return changes
+
+
+def _list_replaced_agents(before: RecordedGroup, after: RecordedGroup) -> list[tuple[RecordedAgent, RecordedAgent]]:
+    """Return the old and the new agent for each share index at which two versions of a group differ."""
+    return [(old, new) for old, new in zip(before.agents, after.agents) if old != new]
 
 
 def _is_same_secret(before: RecordedGroup, after: RecordedGroup) -> bool:
@@ -140,74 +158,84 @@ def identify_group(group: RecordedGroup) -> str:
 
 def _has_followed(revision: Record, before: RecordedGroup, after: RecordedGroup, statements: Statements) -> bool:
     if _is_same_secret(before, after):
-        replaced = [(old, new) for old, new in zip(before.agents, after.agents) if old != new]
+        replaced = _list_replaced_agents(before, after)
         if all(_is_followed(before, old, new, statements) for old, new in replaced):
             return True
-    place = (revision.key_id, revision.number, before.name)
-    return any(
-        new.is_group(after) and hash_values(after.share_digests) in find_proven(new, statements).get(place, ())
-        for new in list_agreed(before, identify_group(after), statements)
-    )
+
+    group_ref = (revision.key_id, revision.number, before.name)
+    for new_group in list_agreed(before, identify_group(after), statements):
+        if not new_group.is_group(after):
+            continue
+        verified_digests = find_proven(new_group, statements).get(group_ref, ())
+        if hash_values(after.share_digests) in verified_digests:
+            return True
+    return False
 
 
 def _is_followed(group: RecordedGroup, old: RecordedAgent, new: RecordedAgent, statements: Statements) -> bool:
-    return any(
-        (successor := find_successor(envelope, group, old, signer, statements)) and successor.is_agent(new)
-        for signer in group.agents
-        for envelope in statements.get((new.agent_id, signer.agent_id), ())
-    )
+    for signer in group.agents:
+        for envelope in statements.get((new.agent_id, signer.agent_id), ()):
+            successor = find_successor(envelope, group, old, signer, statements)
+            if successor is not None and successor.is_agent(new):
+                return True
+    return False
 
 
 def list_agreed(group: RecordedGroup, group_id: str, statements: Statements) -> list[NewGroup]:
     """The new groups of this ID that m agents of a group have put into its place. They differ in their provers."""
-    return [
-        word.successor
-        for signer in group.agents
-        for envelope in statements.get((group_id, signer.agent_id), ())
-        if (word := read_word(envelope, signer.signing_certificate))
-        and isinstance(word.successor, NewGroup)
-        and not word.recipient_id
-        and (word.successor.name, word.successor.prover_id != signer.agent_id) == (group.name, True)
-        and _have_agreed(group, word, signer, statements)
-    ]
+    approved = []
+    for signer in group.agents:
+        for envelope in statements.get((group_id, signer.agent_id), ()):
+            header = read_word(envelope, signer.signing_certificate)
+            if header is None or not isinstance(header.successor, NewGroup) or header.recipient_id:
+                continue
+            new_group = header.successor
+            # The signer has created the new shares, and so must not be the agent who verifies them.
+            if new_group.name != group.name or new_group.prover_id == signer.agent_id:
+                continue
+            if _have_agreed(group, header, signer, statements):
+                approved.append(new_group)
+    return approved
 
 
-def find_proven(new: NewGroup, statements: Statements) -> Mapping[Place, frozenset[str]]:
+def find_proven(new_group: NewGroup, statements: Statements) -> Mapping[Place, frozenset[str]]:
     """By place the shares of a new group that its prover has proven, each time the digest of all their digests."""
-    envelopes = tuple(statements.get((new.agent_id, new.prover_id), ()))
-    return _merge_proven(envelopes, new.agent_id, new.prover_id, new.prover.signing_certificate)
+    envelopes = tuple(statements.get((new_group.agent_id, new_group.prover_id), ()))
+    return _merge_proven(envelopes, new_group.agent_id, new_group.prover_id, new_group.prover.signing_certificate)
 
 
-@lru_cache(maxsize=4)  # some hundred keys are in one envelope, and each key asks for all of them
+@lru_cache(maxsize=4)  # one envelope covers hundreds of keys, and every key needs all envelopes
 def _merge_proven(
     envelopes: tuple[bytes, ...], group_id: str, prover_id: str, signing_certificate: bytes
 ) -> Mapping[Place, frozenset[str]]:
-    proven: dict[Place, frozenset[str]] = {}
+    verified: dict[Place, frozenset[str]] = {}
     for share in takeover_statement.list_verified_shares(envelopes, signing_certificate, prover_id, group_id):
-        proven[share.place] = proven.get(share.place, frozenset()) | {share.share_digests}
-    return proven
+        verified[share.place] = verified.get(share.place, frozenset()) | {share.share_digests}
+    return verified
 
 
-def is_concerned(group: RecordedGroup, agent_id: str, successor: Successor | NewGroup) -> bool:
+def is_concerned(group: RecordedGroup, departing_id: str, successor: Successor | NewGroup) -> bool:
     """Whether this agent leaves a group, or the group gets other agents or another threshold."""
     if isinstance(successor, NewGroup):
         return group.name == successor.name and not successor.is_group(group)
-    return any(agent.agent_id == agent_id for agent in group.agents)
+    return any(agent.agent_id == departing_id for agent in group.agents)
 
 
 def find_successor(
-    envelope: bytes, group: RecordedGroup, leaving: RecordedAgent, signer: RecordedAgent, statements: Statements
+    envelope: bytes, group: RecordedGroup, departing: RecordedAgent, signer: RecordedAgent, statements: Statements
 ) -> Successor | None:
     """Who follows an agent of a group by this handover, if this signer may say so; else None."""
-    word = read_word(envelope, signer.signing_certificate)
-    if word is None or (word.agent_id, word.recipient_id) != (leaving.agent_id, ""):
+    header = read_word(envelope, signer.signing_certificate)
+    if header is None or header.agent_id != departing.agent_id or header.recipient_id:
         return None
-    if isinstance(word.successor, NewGroup):
+    if isinstance(header.successor, NewGroup):
         return None
-    return word.successor if signer == leaving or _have_agreed(group, word, signer, statements) else None
+    if signer == departing or _have_agreed(group, header, signer, statements):
+        return header.successor
+    return None
 
 
-@lru_cache(maxsize=32)  # one envelope has some hundred shares, and each key asks for it; it has up to 600 kB
+@lru_cache(maxsize=32)  # an envelope has hundreds of shares and up to 600 kB, and is needed again for each key
 def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
     """Who follows whom by a handover, if this certificate signed it; else None."""
     try:
@@ -217,18 +245,21 @@ def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
     return Word(handover.agent_id, handover.successor, handover.recipient_id)
 
 
-def _have_agreed(group: RecordedGroup, word: Word, recipient: RecordedAgent, statements: Statements) -> bool:
+def _have_agreed(group: RecordedGroup, header: Word, recipient: RecordedAgent, statements: Statements) -> bool:
     """Whether m agents, the recipient among them, have named this successor of the lost agent or of the group."""
-    purpose = {"agent_id": word.agent_id, "successor": word.successor, "recipient_id": recipient.agent_id}
-    said = {agent.agent_id: statements.get((word.successor.agent_id, agent.agent_id), ()) for agent in group.agents}
-    poll = Poll(Handover, purpose, excluded={word.agent_id}, envelopes=said)  # the lost agent has no vote
+    purpose = {"agent_id": header.agent_id, "successor": header.successor, "recipient_id": recipient.agent_id}
+    envelopes = {}
+    for agent in group.agents:
+        envelopes[agent.agent_id] = statements.get((header.successor.agent_id, agent.agent_id), ())
+    poll = Poll(Handover, purpose, excluded={header.agent_id}, envelopes=envelopes)
     return count_votes(group, poll, granted=[recipient]).has_quorum
 
 
 def make_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
     """The new group of the options, in one order, whoever has written them."""
-    agents = (
-        Successor(agent.name, agent.encryption_certificate, agent.signing_certificate, agent.wrapping_certificate)
-        for agent in sorted(group.agents, key=lambda agent: agent.name)
-    )
+    agents = []
+    for agent in sorted(group.agents, key=lambda agent: agent.name):
+        agents.append(
+            Successor(agent.name, agent.encryption_certificate, agent.signing_certificate, agent.wrapping_certificate)
+        )
     return NewGroup(group.name, group.threshold, tuple(agents), prover_id, prover_layer)

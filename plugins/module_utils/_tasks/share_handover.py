@@ -33,7 +33,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
     params = task.params
     successor = read_successor(params["successor"])
-    layer_for = read_layer_certificate(params["successor"])
+    kem_certificate = read_layer_certificate(params["successor"])
     with keys_of_agent.opened(params) as keys:
         if successor.agent_id == keys.agent_id:
             raise OptionError(
@@ -41,11 +41,11 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
             )
         if task.step == protocol.IDENTIFY.name:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
-        return _hand_over(task.read_relay(protocol.HAND_OVER), keys, successor, layer_for)
+        return _hand_over(task.read_relay(protocol.HAND_OVER), keys, successor, kem_certificate)
 
 
 def _hand_over(
-    request: SharesRequest, keys: release.AgentKeys, successor: Successor, layer_for: bytes
+    request: SharesRequest, keys: release.AgentKeys, successor: Successor, kem_certificate: bytes
 ) -> FlowResult[protocol.HandOverReply, protocol.Row]:
     """Encrypt the agent's shares to the successor, and sign the handovers."""
     handed = []
@@ -53,9 +53,9 @@ def _hand_over(
     for key_id, relayed in request["keys"].items():
         messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
         for text in relayed["records"]:
-            with contextlib.suppress(FormatError):  # key_archive_info reports such revisions
+            with contextlib.suppress(FormatError):  # key_archive_info reports malformed revisions
                 revision = revisions.read(canonical.decode(text), key_id)
-                shares, problems = handed_shares.seal_all(revision, messages, keys, successor, layer_for)
+                shares, problems = handed_shares.seal_all(revision, messages, keys, successor, kem_certificate)
                 handed += shares
                 if shares or problems:
                     row = protocol.Row(
@@ -63,10 +63,12 @@ def _hand_over(
                         record=revision.number,
                         key_owner=revision.key_owner,
                         groups=[share.group for share in shares],
-                        problems=list(map(str, problems)),
+                        problems=[str(problem) for problem in problems],
                         changed=bool(shares),
                     )
                     results.append(row)
+
     signed = sign_handover(keys.agent_id, successor, handed, keys.signing_key)
     handovers = [canonical.encode(envelope) for envelope in signed]
-    return FlowResult(bool(handed), results, relay=protocol.HandOverReply(agent_id=keys.agent_id, handovers=handovers))
+    reply = protocol.HandOverReply(agent_id=keys.agent_id, handovers=handovers)
+    return FlowResult(bool(handed), results, relay=reply)

@@ -75,24 +75,26 @@ class _Work:
             self._hand_over(revision, [(self.successor, share)])
 
     def _share_anew(
-        self, revision: Record, group: RecordedGroup, own: Share, released: Released, new: NewGroup
+        self, revision: Record, group: RecordedGroup, own: Share, released: Released, new_group: NewGroup
     ) -> None:
         """New shares for the new group; and m - 1 old ones for its prover, who compares the secret."""
-        old = released_shares.gather(revision, group, own, released, self.keys)
-        shares = new_shares.make(old, own, new, self.keys)
-        for share in list(old.values())[: group.threshold - 1]:
-            self._release(revision, share, new.prover.encryption_certificate, new.prover_id)
-        self._hand_over(revision, zip(new.agents, shares))
+        old_shares = released_shares.gather(revision, group, own, released, self.keys)
+        shares = new_shares.make(old_shares, own, new_group, self.keys)
+        forwarded = list(old_shares.values())[: group.threshold - 1]
+        for share in forwarded:
+            self._release(revision, share, new_group.prover.encryption_certificate, new_group.prover_id)
+        self._hand_over(revision, zip(new_group.agents, shares))
 
     def _release(self, revision: Record, share: Share, encryption_certificate: bytes, to_id: str) -> None:
-        sealed = handed_shares.seal(share, revision.number, encryption_certificate, self.layers.get(to_id, b""))
-        self.outgoing.release(to_id, sealed)
+        kem_certificate = self.layers.get(to_id, b"")
+        encrypted = handed_shares.seal(share, revision.number, encryption_certificate, kem_certificate)
+        self.outgoing.release(to_id, encrypted)
 
     def _hand_over(self, revision: Record, shares: Iterable[tuple[Successor, Share]]) -> None:
         for agent, share in shares:
-            layer_for = self.layers.get(agent.agent_id, b"")
-            sealed = handed_shares.seal(share, revision.number, agent.encryption_certificate, layer_for)
-            self.outgoing.hand_over(agent.agent_id, sealed)
+            kem_certificate = self.layers.get(agent.agent_id, b"")
+            encrypted = handed_shares.seal(share, revision.number, agent.encryption_certificate, kem_certificate)
+            self.outgoing.hand_over(agent.agent_id, encrypted)
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -107,20 +109,23 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
     """Release the agent's shares to the recipient or, as the recipient, compute the successors' shares."""
     relay = task.read_relay(protocol.REPAIR)
     lost_id = relay["lost_id"]
-    successor, layers = change_options.read(task.params)
+    successor, kem_certificates = change_options.read(task.params)
     outgoing = OutgoingShares(lost_id, successor)
     results = []
     with keys_of_agent.opened(task.params) as keys:
         if keys.agent_id == lost_id:
             raise OptionError("lost: is this agent; an agent who still has their keys uses share_handover")
-        repairs = keys.agent_id == relay["recipient_id"]
-        released = released_shares.read(relay["released"], lost_id, successor, keys.agent_id) if repairs else None
-        work = _Work(successor, layers, relay["recipient_id"], keys, released, outgoing)
+        released = None
+        if keys.agent_id == relay["recipient_id"]:
+            released = released_shares.read(relay["released"], lost_id, successor, keys.agent_id)
+        work = _Work(successor, kem_certificates, relay["recipient_id"], keys, released, outgoing)
+
         for revision, messages in _read_all(relay["keys"]):
-            for group, own in _find_places(revision, lost_id, work):
+            for group, own_entry in _find_places(revision, lost_id, work):
                 problem = None
                 try:
-                    work.share_out(revision, group, lost_id, release.open_share(revision, group, own, messages, keys))
+                    own_share = release.open_share(revision, group, own_entry, messages, keys)
+                    work.share_out(revision, group, lost_id, own_share)
                 except (RecoveryError, FormatError) as error:
                     problem = str(error)
                 row = protocol.Row(
@@ -133,6 +138,7 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
                 )
                 results.append(row)
         signed = outgoing.sign(keys.signing_key)
+
     return FlowResult(bool(outgoing), results, relay=protocol.RepairReply(agent_id=keys.agent_id, **signed))
 
 
@@ -145,10 +151,11 @@ def _read_all(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record,
 
 def _find_places(revision: Record, lost_id: str, work: _Work) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
     """The groups that change, and have this agent and the recipient; with this agent's entry."""
-    for group, own in release.places_of_keys(revision, work.keys):
-        is_concerned = successions.is_concerned(group, lost_id, work.successor)
-        if is_concerned and any(agent.agent_id == work.recipient_id for agent in group.agents):
-            yield group, own
+    for group, own_entry in release.places_of_keys(revision, work.keys):
+        if not successions.is_concerned(group, lost_id, work.successor):
+            continue
+        if any(agent.agent_id == work.recipient_id for agent in group.agents):
+            yield group, own_entry
 
 
 def _repair(
@@ -167,11 +174,12 @@ def _repair(
         ShareMismatch: what comes out is not the lost share.
     """
     shares = released_shares.gather(revision, group, own, released, keys)
-    place = group.agents.index(lost) + 1
-    worked_out = shares_combine.work_out(group.threshold, [share.values for share in shares.values()], place)
-    if share_text.hash_values(worked_out) != lost.share_digest:
+    share_index = group.agents.index(lost) + 1
+    values = shares_combine.work_out(group.threshold, [share.values for share in shares.values()], share_index)
+    if share_text.hash_values(values) != lost.share_digest:
         raise ShareMismatch("the reconstructed share does not match its published digest")
-    share = replace(own, agent_id=successor.agent_id, values=worked_out)
+
+    share = replace(own, agent_id=successor.agent_id, values=values)
     if not share.wrapped:
         return share
     # Not at the top: agents of keys from files load nothing of it.

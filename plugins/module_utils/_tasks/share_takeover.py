@@ -58,66 +58,75 @@ def _take_over_group(
 ) -> FlowResult[protocol.TakeOverGroupReply, protocol.Row]:
     """Verify and sign for the agent's shares in a new group."""
     relay = task.read_relay(protocol.TAKE_OVER_GROUP)
-    known = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
+    revisions_by_key = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
+
     # A token is used by the one process that has logged in.
     decryption_keys = (task.params["encryption_key"], task.params["wrapping_key"])
     on_token = any(key and reference.is_token(key) for key in decryption_keys)
-    return new_share_takeover.run(relay, known, keys, 1 if on_token else process_pool.count_processes())
+    processes = 1 if on_token else process_pool.count_processes()
+    return new_share_takeover.run(relay, revisions_by_key, keys, processes)
 
 
 def _take_over(
     relay: protocol.TakeOverRequest, keys: release.AgentKeys
 ) -> FlowResult[protocol.TakeOverReply, protocol.Row]:
     """Verify and sign for the shares of one predecessor."""
-    known = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
-    signed = []
+    revisions_by_key = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
+    takeovers = []
     results = []
     for text in relay["handovers"]:
-        envelope = canonical.decode(text)
-        taken, problems = _take(envelope, relay["predecessor_id"], known, keys)
-        results += [_make_row(share, None) for share in taken]
-        results += [_make_row(share, str(error)) for share, error in problems]
-        if taken:
-            shares = [TakenShare(*share.place, share.digest) for share in taken]
-            signed.append(sign_takeover(keys.agent_id, relay["predecessor_id"], shares, keys.signing_key))
-    reply = protocol.TakeOverReply(takeovers=[canonical.encode(envelope) for envelope in signed])
-    return FlowResult(bool(signed), results, relay=reply)
+        accepted, problems = _take(canonical.decode(text), relay["predecessor_id"], revisions_by_key, keys)
+        for share in accepted:
+            results.append(_make_row(share, None))
+        for share, error in problems:
+            results.append(_make_row(share, str(error)))
+
+        if accepted:  # 3
+            shares = [TakenShare(share.key_id, share.record, share.group, share.digest) for share in accepted]
+            envelope = sign_takeover(keys.agent_id, relay["predecessor_id"], shares, keys.signing_key)
+            takeovers.append(canonical.encode(envelope))
+    return FlowResult(bool(takeovers), results, relay=protocol.TakeOverReply(takeovers=takeovers))
 
 
 def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
-    read = (revisions.read(canonical.decode(text), key_id) for text in texts)
-    return {revision.number: revision for revision in read}
+    by_number = {}
+    for text in texts:
+        revision = revisions.read(canonical.decode(text), key_id)
+        by_number[revision.number] = revision
+    return by_number
 
 
 def _take(
-    envelope: bytes, predecessor_id: str, known: dict[str, dict[int, record.Record]], keys: release.AgentKeys
+    envelope: bytes, predecessor_id: str, revisions_by_key: dict[str, dict[int, record.Record]], keys: release.AgentKeys
 ) -> tuple[list[HandedShare], list[tuple[HandedShare, KeyopsError]]]:
-    taken: list[HandedShare] = []
+    accepted: list[HandedShare] = []
     problems: list[tuple[HandedShare, KeyopsError]] = []
     handover = Handover.read_unverified(envelope)
     if isinstance(handover.successor, NewGroup):
-        return taken, problems
+        return accepted, problems
+
     for share in handover.shares:
         try:
-            revision, group, leaving = _find_place(share, predecessor_id, known)
+            revision, group, departing = _find_place(share, predecessor_id, revisions_by_key)
             _require_signed(envelope, group)  # 1
             _check_self(handover.successor, keys)
-            handed_shares.check_handed(share, revision, leaving, keys, handover.successor)  # 2
-            taken.append(share)
+            handed_shares.check_handed(share, revision, departing, keys, handover.successor)  # 2
+            accepted.append(share)
         except (RecoveryError, FormatError) as error:
             problems.append((share, error))
-    return taken, problems
+    return accepted, problems
 
 
 def _find_place(
-    share: HandedShare, agent_id: str, known: dict[str, dict[int, record.Record]]
+    share: HandedShare, departing_id: str, revisions_by_key: dict[str, dict[int, record.Record]]
 ) -> tuple[record.Record, record.RecordedGroup, record.RecordedAgent]:
     """The revision and group that a share is of, and the leaving agent there."""
-    revision = known.get(share.key_id, {}).get(share.record)
-    for group in revision.groups if revision else ():
-        for agent in group.agents:
-            if revision and (group.name, agent.agent_id) == (share.group, agent_id):
-                return revision, group, agent
+    revision = revisions_by_key.get(share.key_id, {}).get(share.record)
+    if revision is not None:
+        for group in revision.groups:
+            for agent in group.agents:
+                if group.name == share.group and agent.agent_id == departing_id:
+                    return revision, group, agent
     raise ShareMismatch("the vault has no such revision with the leaving agent in that group")
 
 
@@ -128,8 +137,8 @@ def _require_signed(envelope: bytes, group: record.RecordedGroup) -> None:
 
 def _check_self(successor: Successor, keys: release.AgentKeys) -> None:
     """Raise ShareMismatch unless the handover names this agent, by both keys."""
-    ids = (successor.agent_id, key_id_of_certificate(successor.signing_certificate))
-    if (successor.name, *ids) != (keys.name, keys.agent_id, keys.signer_id):
+    named_identity = (successor.name, successor.agent_id, key_id_of_certificate(successor.signing_certificate))
+    if named_identity != (keys.name, keys.agent_id, keys.signer_id):
         raise ShareMismatch(f"the handover is for the agent {successor.name!r} with other keys than these")
 
 

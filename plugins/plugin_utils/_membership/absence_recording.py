@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, list_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -39,26 +39,37 @@ def record_absent(
         if agent.is_lost:
             states[agent.agent_id] = absences.LOST
             certificates[agent.agent_id] = agent.signing_certificate
+
     # An agent whose certificate cannot be read is missing from the roster, but has not left.
-    for revision in () if roster.problems else revisions:
+    if not roster.problems:
+        for group_name, former in _iter_former_agents(revisions, roster, has_all_groups):
+            states[former.agent_id] = absences.LOST if roster.is_lost(group_name, former) else absences.LEFT
+            certificates[former.agent_id] = former.signing_certificate
+    return _add_missing(vault, states, certificates)
+
+
+def _iter_former_agents(
+    revisions: Iterable[Record], roster: Roster, has_all_groups: bool
+) -> Iterator[tuple[str, RecordedAgent]]:
+    """Yield each agent of the revisions who is no longer in the inventory, with the name of their group."""
+    for revision in revisions:
         for group in revision.groups:
             if not has_all_groups and group.name not in roster.group_names:
                 continue
-            for recorded in group.agents:
-                if recorded.agent_id not in roster.agent_ids:
-                    states[recorded.agent_id] = absences.LOST if roster.is_lost(group.name, recorded) else absences.LEFT
-                    certificates[recorded.agent_id] = recorded.signing_certificate
-    return _add_missing(vault, states, certificates)
+            for agent in group.agents:
+                if agent.agent_id not in roster.agent_ids:
+                    yield group.name, agent
 
 
 def _add_missing(vault: Vault, states: Mapping[str, str], certificates: Mapping[str, bytes]) -> bool:
     if not states:
         return False
-    noted = absences.read(vault, certificates)
-    proofs = agent_proofs.read(vault, {agent_id: certificates[agent_id] for agent_id in noted})
+    existing = absences.read(vault, certificates)
+    proofs = agent_proofs.read(vault, {agent_id: certificates[agent_id] for agent_id in existing})
+
     changed = False
     for agent_id, state in states.items():
-        if agent_id not in noted or noted[agent_id].is_cancelled_by(proofs.get(agent_id)):
+        if agent_id not in existing or existing[agent_id].is_cancelled_by(proofs.get(agent_id)):
             absences.add(vault, agent_id, state)
             changed = True
     return changed
@@ -70,12 +81,12 @@ def record_proofs(vault: Vault, roster: Roster) -> bool:
     Returns:
         Whether a note was added.
     """
-    noted = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in roster.agents})
+    existing = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in roster.agents})
     changed = False
     for agent in roster.agents:
         if agent.proof is None or agent.is_lost:
             continue
-        absence = noted.get(agent.agent_id)
+        absence = existing.get(agent.agent_id)
         if absence is None and agent.proof.failed:
             absences.add(vault, agent.agent_id, absences.FAILED)
             changed = True

@@ -49,8 +49,9 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, A
     """Return, by agent ID, the absences that no proof among the notes cancels."""
     try:
         series = numbered.read(vault, paths.agent_state, signing_certificates)
-    except VaultForbidden:  # only the duty destroyer, which removes no key from a host
+    except VaultForbidden:  # affects only the duty destroyer, which removes no key from a host
         return {}
+
     absences = {}
     for agent_id, contents in series.items():
         absence = _evaluate(agent_id, signing_certificates[agent_id], contents)
@@ -69,10 +70,14 @@ def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[byte
         if note is None or note["state"] not in (LOST, LEFT, FAILED, _PROVEN):
             absence = Absence(LOST, since)
         elif note["state"] != _PROVEN:
-            # No proof could follow a note that is dated in the future.
-            absence = Absence(note["state"], max(since, note["created"]) if note["created"] <= now else since)
-        elif absence and absence.is_cancelled_by(_verify(note["proof"], agent_id, signing_certificate)):
-            absence = None
+            # A timestamp in the future is ignored, because no proof could follow it.
+            if note["created"] <= now:
+                since = max(since, note["created"])
+            absence = Absence(note["state"], since)
+        elif absence:
+            proof = _verify(note["proof"], agent_id, signing_certificate)
+            if absence.is_cancelled_by(proof):
+                absence = None
     return absence
 
 
@@ -81,7 +86,8 @@ def _verify(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | 
         envelope = canonical.decode(encoded)
     except FormatError:
         return None
-    return next(iter(Proof.list_verified([envelope], signing_certificate, agent_id=agent_id)), None)
+    verified = Proof.list_verified([envelope], signing_certificate, agent_id=agent_id)
+    return next(iter(verified), None)
 
 
 def add(vault: Vault, agent_id: str, state: str) -> None:

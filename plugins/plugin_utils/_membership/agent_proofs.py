@@ -18,22 +18,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 LASTING = datetime.timedelta(days=183)
 
 
-def read(vault: Vault, agents: Mapping[str, bytes]) -> dict[str, Proof]:
+def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Proof]:
     """By agent ID, the agent's last proof, passed or failed.
 
     Args:
         agents: by ID the signing certificate.
     """
-    proofs: dict[str, Proof] = {}
     try:
-        kept = numbered.read(vault, paths.proof, agents)
+        stored = numbered.read(vault, paths.proof, signing_certificates)
     except VaultForbidden:
         return {}
-    for agent_id, envelopes in kept.items():
+
+    proofs: dict[str, Proof] = {}
+    for agent_id, envelopes in stored.items():
         distinct = dict.fromkeys(envelopes)  # a second copy of a proof is not a new proof
-        for proof in Proof.list_verified(distinct, agents[agent_id], agent_id=agent_id):
+        for proof in Proof.list_verified(distinct, signing_certificates[agent_id], agent_id=agent_id):
+            previous = proofs.get(agent_id)
             # Neither a wrong clock nor an old proof that is merged late may hide a failure.
-            if proof.failed or proof.created >= proofs.get(agent_id, proof).created:
+            if proof.failed or previous is None or proof.created >= previous.created:
                 proofs[agent_id] = proof
     return proofs
 
@@ -41,7 +43,7 @@ def read(vault: Vault, agents: Mapping[str, bytes]) -> dict[str, Proof]:
 def read_envelope(vault: Vault, proof: Proof, signing_certificate: bytes) -> bytes:
     """Return the signed form of a proof that ``read`` has returned."""
     envelopes = numbered.read(vault, paths.proof, [proof.agent_id])[proof.agent_id]
-    return next(each for each in envelopes if proof in Proof.list_verified([each], signing_certificate))
+    return next(envelope for envelope in envelopes if proof in Proof.list_verified([envelope], signing_certificate))
 
 
 def is_current(proof: Proof | None, now: datetime.datetime) -> bool:

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
@@ -29,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.succe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandedOver
@@ -38,39 +40,53 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _Taken = tuple[str, str]
 
 
+class _AcceptedShare(NamedTuple):
+    """An encrypted share that a new agent has signed for, with the digest of its values."""
+
+    agent_id: str
+    values_digest: str
+    share: HandedShare
+
+
 class Reshared:
     """What the agents of both groups have signed for a new group."""
 
-    def __init__(self, vault: Vault, wanted: RecoveryGroup) -> None:
+    def __init__(self, vault: Vault, desired: RecoveryGroup) -> None:
         self._vault = vault
-        self._wanted = make_new_group(wanted)
-        self._agents = {agent.agent_id: agent for agent in wanted.agents}
+        self._wanted = make_new_group(desired)
+        self._agents = {agent.agent_id: agent for agent in desired.agents}
         self._group_id = self._wanted.agent_id
+        #: All agents sign for the same sets of shares, so each dictionary key is kept in memory only once.
         self._keys: dict[tuple[Place, str], tuple[Place, str]] = {}
         self._taken = {agent_id: self._read_taken(agent_id) for agent_id in self._agents}
         self._handed = {agent_id: HandedOver(vault, paths.handover, agent_id) for agent_id in self._agents}
-        self._statements = current_revisions.read_statements(
-            vault, {(self._group_id, agent_id) for agent_id in self._agents}
-        )
+        statement_keys = {(self._group_id, agent_id) for agent_id in self._agents}
+        self._statements = current_revisions.read_statements(vault, statement_keys)
 
     def _read_taken(self, agent_id: str) -> dict[tuple[Place, str], _Taken]:
         """What a new agent has signed for, by place and the digest of all shares' digests."""
-        taken: dict[tuple[Place, str], _Taken] = {}
-        series = (paths.takeover, paths.succession)  # the second is the prover's
-        for share in handovers.walk_signed_for(self._vault, self._group_id, self._agents[agent_id], *series):
-            key = (share.place, share.share_digests)  # all agents sign for the same places: these are in memory once
-            taken[self._keys.setdefault(key, key)] = (share.share, share.share_digest)
-        return taken
+        agent = self._agents[agent_id]
+        accepted: dict[tuple[Place, str], _Taken] = {}
+        # The prover's takeovers are stored at paths.succession.
+        for share in handovers.walk_signed_for(self._vault, self._group_id, agent, paths.takeover, paths.succession):
+            key = (share.place, share.share_digests)
+            key = self._keys.setdefault(key, key)
+            accepted[key] = (share.share, share.share_digest)
+        return accepted
 
     def add_signers(self, revisions: Iterable[Record]) -> None:
         """Look at what the agents of the old groups have said and handed over."""
-        signers = {
-            agent.agent_id for revision in revisions for group in self._list_old(revision) for agent in group.agents
-        }
+        signer_ids: set[str] = set()
+        for revision in revisions:
+            for group in self._list_old(revision):
+                signer_ids.update(agent.agent_id for agent in group.agents)
         for handed in self._handed.values():
-            handed.add_signers(signers)
-        if pairs := {(self._group_id, signer) for signer in signers} - self._statements.keys():
-            self._statements.update(current_revisions.read_statements(self._vault, pairs))
+            handed.add_signers(signer_ids)
+
+        needed = {(self._group_id, signer_id) for signer_id in signer_ids}
+        unread = needed - self._statements.keys()
+        if unread:
+            self._statements.update(current_revisions.read_statements(self._vault, unread))
 
     def is_concerned(self, revision: Record) -> bool:
         """Whether a revision has a group that the new one replaces."""
@@ -81,44 +97,67 @@ class Reshared:
 
     def replace(self, revision: Record) -> tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]:
         """The groups with the new one in its place, if everybody has signed who must; and its shares."""
+        old_groups = self._list_old(revision)
         objects: dict[str, bytes] = {}
-        old = self._list_old(revision)
-        groups = tuple(self._succeed(revision, group, objects) if group in old else group for group in revision.groups)
-        return groups, objects
+        groups = []
+        for group in revision.groups:
+            if group in old_groups:
+                groups.append(self._succeed(revision, group, objects))
+            else:
+                groups.append(group)
+        return tuple(groups), objects
 
-    def _succeed(self, revision: Record, before: RecordedGroup, objects: dict[str, bytes]) -> RecordedGroup:
-        place = (revision.key_id, revision.number, before.name)
-        for new in successions.list_agreed(before, self._group_id, self._statements):  # 1
-            if replace(new, prover_id="", prover_layer=b"") != self._wanted:
+    def _succeed(self, revision: Record, old_group: RecordedGroup, objects: dict[str, bytes]) -> RecordedGroup:
+        group_ref = (revision.key_id, revision.number, old_group.name)
+        for new_group in successions.list_agreed(old_group, self._group_id, self._statements):  # 1
+            if replace(new_group, prover_id="", prover_layer=b"") != self._wanted:
                 continue
-            for digests in sorted(successions.find_proven(new, self._statements).get(place, ())):  # 3
-                shares = [self._find_share(agent.agent_id, place, digests, before) for agent in new.agents]  # 2
-                own = tuple(share_digest for share_digest, dummy in filter(None, shares))
-                if len(own) == len(new.agents) and hash_values(own) == digests:
-                    agents = tuple(
-                        self._name_agent(agent.agent_id, *share, bool(revision.wrapping), objects)
-                        for agent, share in zip(new.agents, filter(None, shares))
-                    )
-                    return RecordedGroup(before.name, new.threshold, before.kek_id, agents)
-        return before
+            verified_digests = successions.find_proven(new_group, self._statements).get(group_ref, ())
+            for set_digest in sorted(verified_digests):  # 3
+                shares = self._find_complete_set(new_group, group_ref, set_digest, old_group)  # 2
+                if shares is None:
+                    continue
+                agents = []
+                for accepted in shares:
+                    agents.append(self._name_agent(accepted, bool(revision.wrapping), objects))
+                return RecordedGroup(old_group.name, new_group.threshold, old_group.kek_id, tuple(agents))
+        return old_group
+
+    def _find_complete_set(
+        self, new_group: NewGroup, group_ref: Place, set_digest: str, old_group: RecordedGroup
+    ) -> list[_AcceptedShare] | None:
+        """Return all new agents' shares in order, or None unless each agent has accepted theirs from this set."""
+        shares = []
+        for agent in new_group.agents:
+            accepted = self._find_share(agent.agent_id, group_ref, set_digest, old_group)
+            if accepted is not None:
+                shares.append(accepted)
+
+        values_digests = tuple(accepted.values_digest for accepted in shares)
+        if len(shares) != len(new_group.agents) or hash_values(values_digests) != set_digest:
+            return None
+        return shares
 
     def _find_share(
-        self, agent_id: str, place: Place, digests: str, before: RecordedGroup
-    ) -> tuple[str, HandedShare] | None:
+        self, agent_id: str, group_ref: Place, set_digest: str, old_group: RecordedGroup
+    ) -> _AcceptedShare | None:
         """The digest of the share that a new agent has signed for, and the sealed share, if it was handed over."""
-        taken = self._taken[agent_id].get((place, digests))
-        signers = {agent.agent_id: agent.signing_certificate for agent in before.agents}
-        for signer_id, envelope, share in self._handed[agent_id].find(place) if taken else ():
-            is_signed = signer_id in signers and successions.read_word(envelope, signers[signer_id])
-            if taken and is_signed and share.digest == taken[0]:
-                return taken[1], share
+        digests = self._taken[agent_id].get((group_ref, set_digest))
+        if digests is None:
+            return None
+        encrypted_digest, values_digest = digests
+
+        certificates = {agent.agent_id: agent.signing_certificate for agent in old_group.agents}
+        for signer_id, envelope, share in self._handed[agent_id].find(group_ref):
+            if signer_id not in certificates or successions.read_word(envelope, certificates[signer_id]) is None:
+                continue
+            if share.digest == encrypted_digest:
+                return _AcceptedShare(agent_id, values_digest, share)
         return None
 
-    def _name_agent(
-        self, agent_id: str, share_digest: str, share: HandedShare, is_wrapped: bool, objects: dict[str, bytes]
-    ) -> RecordedAgent:
-        path_of = paths.layered_share if share.message_digest else paths.share
-        objects[path_of(agent_id, share.digest)] = share.message
-        agent = self._agents[agent_id]
-        wrapping = agent.wrapping_certificate if is_wrapped else b""
-        return new_revisions.make_agent(agent, wrapping, share_digest, share.digest)
+    def _name_agent(self, accepted: _AcceptedShare, is_wrapped: bool, objects: dict[str, bytes]) -> RecordedAgent:
+        share = accepted.share
+        objects[new_revisions.get_share_path(accepted.agent_id, share)] = share.message
+        agent = self._agents[accepted.agent_id]
+        wrapping_certificate = agent.wrapping_certificate if is_wrapped else b""
+        return new_revisions.make_agent(agent, wrapping_certificate, accepted.values_digest, share.digest)

@@ -24,23 +24,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def find_awaited(
-    vault: Vault, own_id: str, groups: Iterable[NewGroup], places: set[Place], old_ids: set[str]
+    vault: Vault, own_id: str, new_groups: Iterable[NewGroup], group_refs: set[Place], old_ids: set[str]
 ) -> AwaitedAgents:
     """Names of the other agents of the newest group whose takeover is missing; and a warning for the prover, if any."""
-    pairs = {(new.agent_id, agent_id) for new in groups for agent_id in old_ids}
-    said = current_revisions.read_statements(vault, pairs)
-    maker = missing_steps.find_maker(
-        (agent_id, envelope) for (dummy, agent_id), each in said.items() for envelope in each
-    )
-    if maker is None:
+    statement_keys: set[tuple[str, str]] = set()
+    for new_group in new_groups:
+        statement_keys.update((new_group.agent_id, agent_id) for agent_id in old_ids)
+    latest = missing_steps.find_maker(missing_steps.read_signed_statements(vault, statement_keys))
+    if latest is None:
         return {"awaited": [], "warnings": []}
-    maker_id, new = maker
-    others = missing_steps.list_awaited(vault, new, maker_id, places)
-    names = [agent.name for agent in others if agent.agent_id != own_id]
+
+    dealer_id, new_group = latest
+    awaited = missing_steps.list_awaited(vault, new_group, dealer_id, group_refs)
+    names = [agent.name for agent in awaited if agent.agent_id != own_id]
     warnings = []
-    if names and own_id == new.prover_id:
+    if names and own_id == new_group.prover_id:
         warnings.append(
-            f"you are the prover of the group {new.name} and should go last: {', '.join(names)} must run the "
+            f"you are the prover of the group {new_group.name} and should go last: {', '.join(names)} must run the "
             "playbook take_over, too. Until then complete_handover changes nothing"
         )
     return {"awaited": names, "warnings": warnings}
@@ -48,16 +48,20 @@ def find_awaited(
 
 def find_places(vault: Vault, name: str) -> tuple[set[Place], set[str]]:
     """The places in use of all groups of this name, and the IDs of all agents that such a group has had."""
-    places: set[Place] = set()
+    group_refs: set[Place] = set()
     agent_ids: set[str] = set()
-    for sound, present in current_revisions.walk_present(vault):
-        places |= {place for place, dummy in _list_groups(present, name)}
-        agent_ids |= {agent.agent_id for dummy, group in _list_groups(sound, name) for agent in group.agents}
-    return places, agent_ids
+    for valid, in_use in current_revisions.walk_present(vault):
+        for group_ref, _group in _list_groups(in_use, name):
+            group_refs.add(group_ref)
+        for _group_ref, group in _list_groups(valid, name):
+            agent_ids.update(agent.agent_id for agent in group.agents)
+    return group_refs, agent_ids
 
 
 def _list_groups(revisions: Sound, name: str) -> Iterator[tuple[Place, RecordedGroup]]:
-    return ((place, group) for place, group in handovers.list_groups(revisions) if group.name == name)
+    for group_ref, group in handovers.list_groups(revisions):
+        if group.name == name:
+            yield group_ref, group
 
 
 class Inbox:
@@ -67,30 +71,42 @@ class Inbox:
         path_of: where its takeovers are. Those of the prover say who follows whom.
     """
 
-    def __init__(self, vault: Vault, own_id: str, new: NewGroup, old_ids: set[str]) -> None:
+    def __init__(self, vault: Vault, own_id: str, new_group: NewGroup, old_ids: set[str]) -> None:
+        is_prover = own_id == new_group.prover_id
         self.own_id = own_id
-        self.new = new
-        self.path_of = paths.succession if own_id == new.prover_id else paths.takeover
+        self.new = new_group
+        self.path_of = paths.succession if is_prover else paths.takeover
         self._vault = vault
         self._old_ids = old_ids
-        taken = list(handovers.walk_taken(vault, new.agent_id, own_id, self.path_of))
-        self._taken = {share.share for share in taken}
-        self.taken_places = {share.place for share in taken}
+
+        accepted = list(handovers.walk_taken(vault, new_group.agent_id, own_id, self.path_of))
+        self._taken = {share.share for share in accepted}
+        self.taken_places = {share.place for share in accepted}
+
         self._released = HandedOver(vault, paths.replacement, own_id)
-        if own_id == new.prover_id:
-            self._released.add_signers((old_ids | {agent.agent_id for agent in new.agents}) - {own_id})
-        said = current_revisions.read_statements(vault, {(new.agent_id, agent_id) for agent_id in old_ids})
-        self.statements = {agent_id: list(map(canonical.encode, each)) for (dummy, agent_id), each in said.items()}
+        if is_prover:
+            new_ids = {agent.agent_id for agent in new_group.agents}
+            self._released.add_signers((old_ids | new_ids) - {own_id})
 
-    def walk_waiting(self, places: set[Place]) -> Iterator[tuple[bytes, list[Place]]]:
+        statement_keys = {(new_group.agent_id, agent_id) for agent_id in old_ids}
+        self.statements: dict[str, list[str]] = {}
+        for (_group_id, agent_id), envelopes in current_revisions.read_statements(vault, statement_keys).items():
+            self.statements[agent_id] = [canonical.encode(envelope) for envelope in envelopes]
+
+    def walk_waiting(self, group_refs: set[Place]) -> Iterator[tuple[bytes, list[Place]]]:
         """Handovers that have something for this agent, and of what."""
-        for signer in sorted(self._old_ids):
-            for dummy, envelope, handover in handovers.walk_handovers(self._vault, paths.handover, self.own_id, signer):
-                if handover.successor == self.new:
-                    waiting = [share.place for share in handover.shares if share.digest not in self._taken]
-                    if waiting := [place for place in waiting if place in places]:
-                        yield envelope, waiting
+        for signer_id in sorted(self._old_ids):
+            stored = handovers.walk_handovers(self._vault, paths.handover, self.own_id, signer_id)
+            for _path, envelope, handover in stored:
+                if handover.successor != self.new:
+                    continue
+                pending = []
+                for share in handover.shares:
+                    if share.digest not in self._taken and share.place in group_refs:
+                        pending.append(share.place)
+                if pending:
+                    yield envelope, pending
 
-    def read_released(self, places: list[Place]) -> dict[str, list[str]]:
+    def read_released(self, group_refs: list[Place]) -> dict[str, list[str]]:
         """By agent the statements that have shares of these places for the prover."""
-        return {agent_id: list(map(canonical.encode, each)) for agent_id, each in self._released.read(places).items()}
+        return self._released.read_encoded(group_refs)

@@ -46,12 +46,16 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
     """Return the state of each of these agents, from the letters if the credential can read them."""
     if not agent_ids:
         return {}
-    noted = read_notes(vault, agent_ids)
+    stored = read_notes(vault, agent_ids)
     try:
         letters = mailbox.read_open(vault)
     except VaultForbidden:
-        return noted
-    return {agent_id: _evaluate(noted[agent_id], _select(letters, agent_id)) for agent_id in agent_ids}
+        return stored
+
+    states = {}
+    for agent_id in agent_ids:
+        states[agent_id] = _evaluate(stored[agent_id], _select(letters, agent_id))
+    return states
 
 
 def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], holders: Collection[str]) -> None:
@@ -62,13 +66,17 @@ def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], 
         holders: those who have shares. If they are not incoming, nothing is left to hand over to them.
     """
     letters = mailbox.read_open(vault)
-    for agent_id, before in read_notes(vault, agent_ids).items():
+    for agent_id, previous in read_notes(vault, agent_ids).items():
         if agent_id in incoming:
-            now = _evaluate(before, _select(letters, agent_id))
+            current = _evaluate(previous, _select(letters, agent_id))
+        elif agent_id in holders:
+            current = HandoverState()
         else:
-            now = HandoverState() if agent_id in holders else _evaluate(before, [])
-        if now != before:
-            _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=now.state, detail=now.detail))
+            current = _evaluate(previous, [])
+
+        if current != previous:
+            content = notes.dump(_FORMAT, agent_id=agent_id, state=current.state, detail=current.detail)
+            _append(vault, agent_id, content)
 
 
 def _append(vault: Vault, agent_id: str, content: bytes) -> None:
@@ -80,18 +88,24 @@ def read_notes(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverStat
     states = {}
     for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
         note = notes.load(contents[-1], _FORMAT, _MEMBERS) if contents else None
-        states[agent_id] = HandoverState(note["state"], note["detail"]) if note else HandoverState()
+        if note:
+            states[agent_id] = HandoverState(note["state"], note["detail"])
+        else:
+            states[agent_id] = HandoverState()
     return states
 
 
-def _evaluate(before: HandoverState, letters: Sequence[SentLetter]) -> HandoverState:
+def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> HandoverState:
     for sent in letters:
         if sent.answer and sent.state == DECLINED:
             return HandoverState(DECLINED, f"{sent.letter.to.name}: {sent.answer.reason}")
-    is_signed = any(sent.letter.step.name in _TAKING_STEPS for sent in letters)
-    if before.state == DECLINED and not is_signed:
-        return before
-    return HandoverState(PENDING) if letters else HandoverState()
+
+    old_agents_signed = any(sent.letter.step.name in _TAKING_STEPS for sent in letters)
+    if previous.state == DECLINED and not old_agents_signed:
+        return previous
+    if letters:
+        return HandoverState(PENDING)
+    return HandoverState()
 
 
 def _select(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
@@ -105,6 +119,7 @@ def _select(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
 
 def _read_agent_id(certificate: str) -> str | None:
     try:
-        return key_id_of_certificate(agent_certificate.read_certificate(certificate, "encryption_certificate", None))
-    except OptionError:  # a letter that names an unreadable certificate is about no agent
+        der = agent_certificate.read_certificate(certificate, "encryption_certificate", None)
+        return key_id_of_certificate(der)
+    except OptionError:
         return None

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.hando
     HandedShare,
     Handover,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
     TakenShare,
     Takeover,
@@ -50,45 +51,66 @@ def read_takeovers(vault: Vault, predecessor_id: str, agent_id: str, path_of: Pa
     return numbered.read(vault, _make_path(path_of, agent_id), [predecessor_id])[predecessor_id]
 
 
-def walk_handovers(vault: Vault, path_of: PathOf, to_id: str, agent_id: str) -> Iterator[tuple[str, bytes, Handover]]:
+def walk_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str) -> Iterator[tuple[str, bytes, Handover]]:
     """Path, envelope and unverified content of what an agent has handed to another one.
 
     Args:
         path_of: ``paths.handover`` for a successor, ``paths.replacement`` for who works out a lost agent's shares.
     """
-    for path, envelope in thinned_series.walk(vault, _name_series(path_of, to_id, agent_id)):
-        with contextlib.suppress(FormatError):  # whatever that is, it hands nothing over
+    for path, envelope in thinned_series.walk(vault, _name_series(path_of, to_id, signer_id)):
+        with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
             yield path, envelope, Handover.read_unverified(envelope)
 
 
-def add_handovers(vault: Vault, path_of: PathOf, to_id: str, agent_id: str, envelopes: Sequence[bytes]) -> None:
+def find_sent_groups(
+    vault: Vault, path_of: PathOf, to_id: str, signer_id: str, replaced_id: str, successor: Successor | NewGroup
+) -> set[Place]:
+    """Return the recorded groups whose shares the signer has already sent to another agent for this change of agents.
+
+    Args:
+        replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
+    """
+    group_refs: set[Place] = set()
+    for _path, _envelope, handover in walk_handovers(vault, path_of, to_id, signer_id):
+        if handover.agent_id == replaced_id and handover.successor == successor:
+            group_refs.update(share.place for share in handover.shares)
+    return group_refs
+
+
+def add_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str, envelopes: Sequence[bytes]) -> None:
     """Store what this agent hands over, as sign_handover has made it.
 
     The statement that has no share comes first: shares without it would never count.
     """
-    statement, *parts = envelopes
-    successor_id = Handover.read_unverified(statement).successor.agent_id
-    series = _make_path(paths.succession, agent_id)
-    if _read_word(statement) not in map(_read_word, numbered.read(vault, series, [successor_id])[successor_id]):
-        numbered.add(vault, series, {successor_id: _return(statement)})
-    for envelope in parts:
-        thinned_series.add(vault, _name_series(path_of, to_id, agent_id), envelope)
+    succession, *envelopes_with_shares = envelopes
+    successor_id = Handover.read_unverified(succession).successor.agent_id
+    series = _make_path(paths.succession, signer_id)
+    header = _read_word(succession)
+    stored = numbered.read(vault, series, [successor_id])[successor_id]
+    if not any(_read_word(envelope) == header for envelope in stored):
+        numbered.add(vault, series, {successor_id: _return(succession)})
+
+    for envelope in envelopes_with_shares:
+        thinned_series.add(vault, _name_series(path_of, to_id, signer_id), envelope)
 
 
-def _name_series(path_of: PathOf, to_id: str, agent_id: str) -> str:
-    return path_of(to_id, agent_id, 1)[:-1]
+def _name_series(path_of: PathOf, to_id: str, signer_id: str) -> str:
+    return path_of(to_id, signer_id, 1)[:-1]
 
 
-def add_outgoing(vault: Vault, agent_id: str, relay: OutgoingStatements, last_id: str) -> None:
+def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_id: str) -> None:
     """Store what this agent has signed for others, as ``OutgoingShares.sign`` returned it.
 
     Args:
         last_id: who gets its shares behind all others: what it has, they have, too, also when this is killed.
     """
     for to_id, texts in relay["releases"].items():
-        add_handovers(vault, paths.replacement, to_id, agent_id, list(map(canonical.decode, texts)))
-    for to_id, texts in sorted(relay["handovers"].items(), key=lambda item: (item[0] == last_id, item[0])):
-        add_handovers(vault, paths.handover, to_id, agent_id, list(map(canonical.decode, texts)))
+        envelopes = [canonical.decode(text) for text in texts]
+        add_handovers(vault, paths.replacement, to_id, signer_id, envelopes)
+
+    for to_id in sorted(relay["handovers"], key=lambda agent_id: (agent_id == last_id, agent_id)):
+        envelopes = [canonical.decode(text) for text in relay["handovers"][to_id]]
+        add_handovers(vault, paths.handover, to_id, signer_id, envelopes)
 
 
 def _read_word(envelope: bytes) -> successions.Word | None:
@@ -107,19 +129,20 @@ def add_takeovers(
         numbered.add(vault, _make_path(path_of, agent_id), {predecessor_id: _return(envelope)})
 
 
-def _make_path(path_of: PathOf, agent_id: str) -> numbered.PathOf:
-    return lambda other_id, number: path_of(other_id, agent_id, number)
+def _make_path(path_of: PathOf, signer_id: str) -> numbered.PathOf:
+    return lambda other_id, number: path_of(other_id, signer_id, number)
 
 
 def _return(envelope: bytes) -> Callable[[int], bytes]:
-    return lambda dummy: envelope
+    return lambda _number: envelope
 
 
 def walk_taken(
     vault: Vault, predecessor_id: str, agent_id: str, path_of: PathOf = paths.takeover
 ) -> Iterator[TakenShare]:
     """The shares in those takeovers, unverified."""
-    for takeover in Takeover.list_unverified(read_takeovers(vault, predecessor_id, agent_id, path_of)):
+    envelopes = read_takeovers(vault, predecessor_id, agent_id, path_of)
+    for takeover in Takeover.list_unverified(envelopes):
         yield from takeover.shares
 
 
@@ -135,19 +158,26 @@ def walk_signed_for(
 def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:
     """Every group of these revisions."""
     for key_id, series in revisions.items():
-        yield from (((key_id, item.number, group.name), group) for item in series for group in item.groups)
+        for revision in series:
+            for group in revision.groups:
+                yield (key_id, revision.number, group.name), group
 
 
-def colleagues_of(sound: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:
+def colleagues_of(revisions: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:
     """The IDs of all agents in the groups of an agent, and its own."""
-    return {
-        agent.agent_id
-        for revisions in sound.values()
-        for revision in revisions
-        for group in revision.groups
-        if any(member.agent_id == agent_id for member in group.agents)
-        for agent in group.agents
-    }
+    member_ids: set[str] = set()
+    for series in revisions.values():
+        for revision in series:
+            for group in revision.groups:
+                ids_in_group = [agent.agent_id for agent in group.agents]
+                if agent_id in ids_in_group:
+                    member_ids.update(ids_in_group)
+    return member_ids
+
+
+def get_signer_id(path: str) -> str:
+    """Return the signer's agent ID from the vault path of a handover, release or succession statement."""
+    return path.split("/")[3]
 
 
 class HandedOver:
@@ -166,28 +196,41 @@ class HandedOver:
         # Keys are asked for in the order in which their shares were handed over.
         self._open = lru_cache(maxsize=4)(self._read)
 
-    def add_signers(self, signers: Iterable[str]) -> None:
+    def add_signers(self, signer_ids: Iterable[str]) -> None:
         """Look at what these agents have handed over, too."""
-        for signer in set(signers) - self._signers:
-            self._signers.add(signer)
-            for path, dummy, handover in walk_handovers(self._vault, self._path_of, self._to_id, signer):
+        for signer_id in set(signer_ids) - self._signers:
+            self._signers.add(signer_id)
+            for path, _envelope, handover in walk_handovers(self._vault, self._path_of, self._to_id, signer_id):
                 for share in handover.shares:
                     self._paths.setdefault(share.place, []).append(path)
 
-    def find(self, place: Place) -> Iterator[tuple[str, bytes, HandedShare]]:
+    def find(self, group_ref: Place) -> Iterator[tuple[str, bytes, HandedShare]]:
         """Each share of this place, with the signer's ID and the statement."""
-        for path in self._paths.get(place, ()):
+        for path in self._paths.get(group_ref, ()):
             envelope, shares = self._open(path)
-            yield path.split("/")[3], envelope, shares[place]
+            yield get_signer_id(path), envelope, shares[group_ref]
 
-    def read(self, places: Iterable[Place]) -> dict[str, list[bytes]]:
+    def read(self, group_refs: Iterable[Place]) -> dict[str, list[bytes]]:
         """By signer the statements that have shares of these places."""
-        wanted = dict.fromkeys(path for place in places for path in self._paths.get(place, ()))
         statements: dict[str, list[bytes]] = {}
-        for path in wanted:
-            statements.setdefault(path.split("/")[3], []).append(self._open(path)[0])
+        visited = set()
+        for group_ref in group_refs:
+            for path in self._paths.get(group_ref, ()):
+                if path in visited:
+                    continue
+                visited.add(path)
+                envelope, _shares = self._open(path)
+                statements.setdefault(get_signer_id(path), []).append(envelope)
         return statements
+
+    def read_encoded(self, group_refs: Iterable[Place]) -> dict[str, list[str]]:
+        """Return, by signer ID and in base64, the handovers that contain shares of these recorded groups."""
+        encoded = {}
+        for signer_id, envelopes in self.read(group_refs).items():
+            encoded[signer_id] = [canonical.encode(envelope) for envelope in envelopes]
+        return encoded
 
     def _read(self, path: str) -> tuple[bytes, dict[Place, HandedShare]]:
         envelope = self._vault.read([path])[path]
-        return envelope, {share.place: share for share in Handover.read_unverified(envelope).shares}
+        handover = Handover.read_unverified(envelope)
+        return envelope, {share.place: share for share in handover.shares}

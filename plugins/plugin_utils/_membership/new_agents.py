@@ -33,18 +33,27 @@ class UnconfirmedAgents:
 
 def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysInVault) -> UnconfirmedAgents:
     """Look up the handovers of the groups' agents who have no share of one of these keys."""
-    names = {agent.agent_id: agent.name for group in groups for agent in group.agents}
-    new = {agent_id for key_id in known.revisions for agent_id in find_new_agents(key_id, known, names)}
+    names = {}
+    for group in groups:
+        for agent in group.agents:
+            names[agent.agent_id] = agent.name
+    new_ids: set[str] = set()
+    for key_id in known.revisions:
+        new_ids.update(find_new_agents(key_id, known, names))
+
     found = UnconfirmedAgents()
-    for agent_id, handover in sorted(handover_states.read(vault, new).items()):
+    for agent_id, handover in sorted(handover_states.read(vault, new_ids).items()):
         if handover.state == DECLINED:
             found.declined[agent_id] = _describe_declined(names[agent_id], handover.detail)
             found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
         elif handover.state == handover_states.PENDING:
             found.warnings.append(_describe_pending(names[agent_id]))
+
     # A scheduled run may have given the agent shares while the handover was still pending.
-    holders = names.keys() - new if known.list_latest() else ()
-    for agent_id, handover in sorted(handover_states.read_notes(vault, holders).items()):
+    holder_ids: set[str] = set()
+    if known.list_latest():
+        holder_ids = names.keys() - new_ids
+    for agent_id, handover in sorted(handover_states.read_notes(vault, holder_ids).items()):
         if handover.state == DECLINED:
             cause = _describe_declined(names[agent_id], handover.detail)
             found.warnings.append(f"{names[agent_id]!r} already has shares of this host's keys, although {cause}")

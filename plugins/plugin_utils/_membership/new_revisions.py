@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
@@ -16,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
 
 
@@ -50,35 +52,49 @@ def make_agent(
     )
 
 
-def plan(sound: Sound, present: Sound, change: Change) -> tuple[list[Row], list[Record], dict[str, bytes]]:
+def get_share_path(agent_id: str, share: HandedShare) -> str:
+    """Return the vault path for an agent's encrypted share, which depends on whether it has a post-quantum layer."""
+    if share.message_digest:
+        return paths.layered_share(agent_id, share.digest)
+    return paths.share(agent_id, share.digest)
+
+
+def plan(valid: Sound, in_use: Sound, change: Change) -> tuple[list[Row], list[Record], dict[str, bytes]]:
     """A row for each revision that is concerned and not done yet; the new revisions; and their shares by path."""
-    known = {
-        key_id: [_list_shares(revision.sealed_key, revision.groups) for revision in sound[key_id]] for key_id in present
-    }
     rows: list[Row] = []
-    new: list[Record] = []
+    revisions_to_add: list[Record] = []
     objects: dict[str, bytes] = {}
-    for key_id in present:
-        for revision in filter(change.is_concerned, sound[key_id]):
-            succeeded, messages = change.replace(revision)
-            is_new = succeeded != revision.groups
-            # A revision that names the successor with another share was written by somebody else and completes nothing.
-            is_done = is_new and _list_shares(revision.sealed_key, succeeded) in known[key_id]
-            if is_done or (not is_new and revision not in present[key_id]):
+    for key_id in in_use:
+        existing = [_list_shares(revision.sealed_key, revision.groups) for revision in valid[key_id]]
+        for revision in valid[key_id]:
+            if not change.is_concerned(revision):
                 continue
-            if is_new:
-                new.append(replace(revision, groups=succeeded))
-                objects.update(messages)
-            rows.append(_make_row(revision, is_new))
-    return rows, new, objects
+            groups, shares = change.replace(revision)
+            if groups == revision.groups:
+                if revision in in_use[key_id]:
+                    rows.append(_make_row(revision, is_completed=False))
+                continue
+
+            # Shares are compared too: a revision that lists the successor with another share has a different origin,
+            # and does not complete this change.
+            if _list_shares(revision.sealed_key, groups) in existing:
+                continue
+            revisions_to_add.append(replace(revision, groups=groups))
+            objects.update(shares)
+            rows.append(_make_row(revision, is_completed=True))
+    return rows, revisions_to_add, objects
 
 
 def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
     """What a revision opens, and by which shares."""
-    return [sealed_key, *(f"{agent.agent_id}/{agent.share}" for group in groups for agent in group.agents)]
+    names = [sealed_key]
+    for group in groups:
+        for agent in group.agents:
+            names.append(f"{agent.agent_id}/{agent.share}")
+    return names
 
 
-def _make_row(revision: Record, is_new: bool) -> Row:
+def _make_row(revision: Record, is_completed: bool) -> Row:
     return {
         "key_id": revision.key_id,
         "record": revision.number,
@@ -86,6 +102,6 @@ def _make_row(revision: Record, is_new: bool) -> Row:
         "host": revision.host,
         "place": revision.place,
         "usage": revision.usage,
-        "state": "completed" if is_new else "missing",
-        "changed": is_new,
+        "state": "completed" if is_completed else "missing",
+        "changed": is_completed,
     }

@@ -25,8 +25,8 @@ class Members:
         self.names: dict[str, str] = {}
         self._ids: dict[str, set[str]] = {}
         self._groups: set[str] = set()
-        for valid, dummy in current_revisions.walk_present(vault):
-            for dummy2, group in handovers.list_groups(valid):
+        for valid, _in_use in current_revisions.walk_present(vault):
+            for _group_ref, group in handovers.list_groups(valid):
                 self._groups.add(group.name)
                 for agent in group.agents:
                     self.names[agent.agent_id] = agent.name

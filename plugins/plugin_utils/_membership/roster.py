@@ -64,7 +64,9 @@ class Agent:
     @property
     def can_approve(self) -> bool:
         """Whether nothing is known against their keys."""
-        return not self.is_lost and not (self.proof and self.proof.failed)
+        if self.is_lost:
+            return False
+        return self.proof is None or not self.proof.failed
 
 
 class Roster:
@@ -81,7 +83,10 @@ class Roster:
         self.agents = tuple(agents)
         self.problems = tuple(dict.fromkeys(problems))
         self.agent_ids = frozenset(agent.agent_id for agent in self.agents)
-        self.group_names = frozenset(name for agent in self.agents for name in agent.groups)
+        group_names: set[str] = set()
+        for agent in self.agents:
+            group_names.update(agent.groups)
+        self.group_names = frozenset(group_names)
         self._by_keys = {(agent.agent_id, agent.signer_id): agent for agent in self.agents}
 
     def find(self, recorded: RecordedAgent) -> Agent | None:
@@ -98,16 +103,27 @@ class Roster:
     def is_reported_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
         """Return whether the inventory itself reports the agent as lost. A forged record can make a proof fail."""
         agent = self.find(recorded)
-        return agent.is_lost if agent else self.is_lost(group_name, recorded)
+        if agent is not None:
+            return agent.is_lost
+        return self.is_lost(group_name, recorded)
 
     def has_threshold(self, group: RecordedGroup) -> bool:
         """Return whether the inventory has a group of this name whose threshold is not higher."""
-        named = (option for option in self._recovery_groups if str(option.get("name")) == group.name)
-        return any(int(option.get("threshold") or _DEFAULT_THRESHOLD) <= group.threshold for option in named)
+        for option in self._recovery_groups:
+            if str(option.get("name")) != group.name:
+                continue
+            if int(option.get("threshold") or _DEFAULT_THRESHOLD) <= group.threshold:
+                return True
+        return False
 
     def exclude_absent(self) -> Roster:
         """Return the roster in which the agents whom the vault records as absent count as lost."""
-        agents = [replace(agent, is_lost=True) if agent.absence else agent for agent in self.agents]
+        agents = []
+        for agent in self.agents:
+            if agent.absence:
+                agents.append(replace(agent, is_lost=True))
+            else:
+                agents.append(agent)
         return Roster(agents, self.problems, self._recovery_groups)
 
 
@@ -123,24 +139,28 @@ def read_roster(
         RecoveryGroupError: ``lost`` names somebody who is not in the group.
     """
     listed = list_roster(recovery_groups, archived)
-    noted = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
-    agents = [_add_proof(vault, agent, noted.get(agent.agent_id)) for agent in listed.agents]
+    absent = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
+    agents = [_add_proof(vault, agent, absent.get(agent.agent_id)) for agent in listed.agents]
     return Roster(agents, listed.problems, recovery_groups)
 
 
 def list_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()) -> Roster:
     """Return the agents as ``read_roster`` does, but without anything that the vault knows about them."""
     problems: list[str] = []
-    listed = list(_list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived))
-    lost = {agent.agent_id for agent in listed if agent.is_lost}
+    source = _list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived)
+    listed = list(source)
+
+    lost_ids = {agent.agent_id for agent in listed if agent.is_lost}
     merged: dict[tuple[str, str], Agent] = {}
     for agent in listed:
-        first = merged.get((agent.agent_id, agent.signer_id), agent)
-        merged[agent.agent_id, agent.signer_id] = replace(
+        key_ids = (agent.agent_id, agent.signer_id)
+        first = merged.get(key_ids, agent)
+        distinct_groups = dict.fromkeys(first.groups + agent.groups)
+        merged[key_ids] = replace(
             first,
-            groups=tuple(dict.fromkeys((*first.groups, *agent.groups))),
+            groups=tuple(distinct_groups),
             expires=max(first.expires, agent.expires),
-            is_lost=agent.agent_id in lost,
+            is_lost=agent.agent_id in lost_ids,
         )
     return Roster(merged.values(), problems, recovery_groups)
 
@@ -152,44 +172,63 @@ def _list_lost_names(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[t
 
 
 def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
-    proof = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate}).get(agent.agent_id)
-    state = absence.state if absence and not absence.is_cancelled_by(proof) else None
+    proofs = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate})
+    proof = proofs.get(agent.agent_id)
+    state = None
+    if absence and not absence.is_cancelled_by(proof):
+        state = absence.state
     is_proven = not agent.is_lost and state is None and agent_proofs.is_current(proof, times.now())
     return replace(agent, proof=proof, is_proven=is_proven, absence=state)
 
 
 def _list_configured(recovery_groups: Sequence[Mapping[str, Any]], problems: list[str]) -> Iterator[Agent]:
     for group in recovery_groups:
-        lost = groups.read_lost(group)
+        lost_names = groups.read_lost(group)
         for option in group.get("agents") or ():
             name = str(option.get("name"))
             group_name = str(group.get("name"))
             where = f"recovery_groups: group {group_name!r}, agent {name!r}"
             try:
-                encryption, signing = (
-                    agent_certificate.read_certificate(str(option.get(member)), f"{where}: {member}", None)
-                    for member in ("encryption_certificate", "signing_certificate")
-                )
+                encryption_certificate = _read_certificate(option, "encryption_certificate", where)
+                signing_certificate = _read_certificate(option, "signing_certificate", where)
             except OptionError as error:
                 problems.append(f"{error}. This agent is not counted")
                 continue
-            yield replace(_make_agent(name, group_name, encryption, signing), is_lost=name in lost)
+            agent = _make_agent(name, group_name, encryption_certificate, signing_certificate)
+            yield replace(agent, is_lost=name in lost_names)
+
+
+def _read_certificate(option: Mapping[str, Any], member: str, where: str) -> bytes:
+    """Return one certificate of an agent's option as DER, even if it has expired. ``where`` prefixes error messages."""
+    return agent_certificate.read_certificate(str(option.get(member)), f"{where}: {member}", None)
 
 
 def _list_recorded(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
-    distinct = dict.fromkeys(
-        (agent.name, group.name, agent.encryption_certificate, agent.signing_certificate)
-        for revisions in archived
-        for revision in revisions[-1:]
-        for group in revision.groups
-        for agent in group.agents
+    distinct: dict[tuple[str, str, bytes, bytes], None] = {}  # an ordered set
+    for revisions in archived:
+        if not revisions:
+            continue
+        for group in revisions[-1].groups:
+            for recorded in group.agents:
+                entry = (recorded.name, group.name, recorded.encryption_certificate, recorded.signing_certificate)
+                distinct[entry] = None
+
+    for name, group_name, encryption_certificate, signing_certificate in distinct:
+        agent = _make_agent(name, group_name, encryption_certificate, signing_certificate)
+        if agent.signer_id:
+            yield agent
+
+
+def _make_agent(name: str, group_name: str, encryption_certificate: bytes, signing_certificate: bytes) -> Agent:
+    expires = min(read_not_after(encryption_certificate), read_not_after(signing_certificate))
+    return Agent(
+        name=name,
+        agent_id=_read_key_id(encryption_certificate),
+        signer_id=_read_key_id(signing_certificate),
+        signing_certificate=signing_certificate,
+        groups=(group_name,),
+        expires=expires,
     )
-    return (agent for facts in distinct if (agent := _make_agent(*facts)).signer_id)
-
-
-def _make_agent(name: str, group: str, encryption: bytes, signing: bytes) -> Agent:
-    expires = min(read_not_after(encryption), read_not_after(signing))
-    return Agent(name, _read_key_id(encryption), _read_key_id(signing), signing, (group,), expires)
 
 
 @functools.lru_cache(maxsize=1024)  # every record names the same few agents

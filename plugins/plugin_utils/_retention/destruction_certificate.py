@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+#: The actions in the event log that imply a copy of the vault's contents.
 _COPIES = ("deposit", "migrate", "merge")
 _NOTE = (
     "The sealed keys and the agents' stored shares were destroyed. Records (public keys, certificates, owners and "
@@ -53,33 +54,46 @@ def check_path(path: str, decision_id: str) -> None:
 
 def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]) -> Destruction | None:
     """The certificate about the keys whose archive is gone; None without such keys, or if the file lists them."""
-    gone = [row for row in rows if row["state"] in ("destroyed", "gone")]
-    keys = [{"key_id": row["key_id"], "key_owner": row["key_owner"]} for row in gone]
-    if not keys or any(each.keys == keys for each in _read_existing(path)):
+    key_ids = []
+    keys = []
+    for row in rows:
+        if row["state"] in ("destroyed", "gone"):
+            key_ids.append(row["key_id"])
+            keys.append({"key_id": row["key_id"], "key_owner": row["key_owner"]})
+    if not keys or any(existing.keys == keys for existing in _read_existing(path)):
         return None
+
     log = event_log.verify(vault)
-    copies = [
-        {"time": event.time, "action": event.action, "detail": event.detail}
-        for event in log.events
-        if event.action in _COPIES and event.outcome == "success"
-    ]
-    remaining = tuple(map(dict, _list_remaining(vault, [row["key_id"] for row in gone])))
-    now = times.write_time(times.now())
-    return Destruction(decision_id, reason, now, log.head, keys, copies, _BACKUPS, remaining, _NOTE)
+    copies = []
+    for event in log.events:
+        if event.action in _COPIES and event.outcome == "success":
+            copies.append({"time": event.time, "action": event.action, "detail": event.detail})
+
+    remaining = tuple(dict(objects) for objects in _list_remaining(vault, key_ids))
+    return Destruction(
+        decision_id=decision_id,
+        reason=reason,
+        created=times.write_time(times.now()),
+        log_head=log.head,
+        keys=keys,
+        copies=copies,
+        not_covered=_BACKUPS,
+        remaining=remaining,
+        note=_NOTE,
+    )
 
 
 def _list_remaining(vault: Vault, key_ids: list[str]) -> list[_RemainingObjects]:
-    holding = layer_coverage.find_holding(vault, set(key_ids))
-    return [
-        {
-            "key_id": key_id,
-            "records": [paths.record(key_id, number + 1) for number in range(len(series))],
-            "encrypted_shares": sorted(holding.get(key_id, ())),
-        }
-        for key_id, series in records.walk(vault, key_ids).items()
-    ]
+    statement_paths = layer_coverage.find_holding(vault, set(key_ids))
+    remaining: list[_RemainingObjects] = []
+    for key_id, revisions in records.walk(vault, key_ids).items():
+        record_paths = [paths.record(key_id, index + 1) for index in range(len(revisions))]
+        share_paths = sorted(statement_paths.get(key_id, ()))
+        remaining.append({"key_id": key_id, "records": record_paths, "encrypted_shares": share_paths})
+    return remaining
 
 
 def _read_existing(path: str) -> Iterator[Destruction]:
     existing = safe_files.read_existing(path, 100 * 1024 * 1024)
-    return Destruction.list_unverified([existing.content] if existing else [])
+    envelopes = [existing.content] if existing else []
+    return Destruction.list_unverified(envelopes)

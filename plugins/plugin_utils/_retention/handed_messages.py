@@ -1,6 +1,3 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
 """Statements in which agents have handed shares over without a post-quantum layer.
 
 They are needed until another agent has the place that each of their shares is about. Who follows whom is in statements
@@ -26,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 Seat = tuple[str, int, str, str]
 
 _FOLDERS = ("approvals/handover/", "approvals/replacement/")
+_WHOLE_GROUP = ""
 
 
 @dataclass(frozen=True)
@@ -46,53 +44,82 @@ def read(vault: Vault, with_layer: bool) -> dict[str, Handed]:
 
     The places of retired revisions are left out, because nobody needs their shares.
     """
-    handed = _read_all(vault, with_layer)
-    retired = retired_revisions.find_marked(vault, {seat[:2] for each in handed.values() for seat in each.seats})
+    statements = _read_all(vault, with_layer)
+    revisions: set[tuple[str, int]] = set()
+    for statement in statements.values():
+        revisions |= _list_revisions(statement)
+    retired = retired_revisions.find_marked(vault, revisions)
+
     remaining = {}
-    for path, each in handed.items():
-        if seats := frozenset(seat for seat in each.seats if seat[:2] not in retired):
-            remaining[path] = Handed(seats, each.copies)
+    for path, statement in statements.items():
+        members = frozenset(member for member in statement.seats if member[:2] not in retired)
+        if members:
+            remaining[path] = Handed(members, statement.copies)
     return remaining
 
 
 def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
     """Return the paths of the statements whose shares all belong to these revisions, or to retired ones."""
-    numbers = {(revision.key_id, revision.number) for revision in retiring}
-    handed = {path: {seat[:2] for seat in each.seats} for path, each in _read_all(vault, with_layer=True).items()}
-    concerned = {path: revisions - numbers for path, revisions in handed.items() if revisions & numbers}
-    retired = retired_revisions.find_marked(vault, set[tuple[str, int]]().union(*concerned.values()))
-    return [path for path, others in concerned.items() if others <= retired]
+    retiring_revisions = {(revision.key_id, revision.number) for revision in retiring}
+    other_revisions_by_path = {}
+    all_other_revisions: set[tuple[str, int]] = set()
+    for path, statement in _read_all(vault, with_layer=True).items():
+        revisions = _list_revisions(statement)
+        if revisions & retiring_revisions:
+            other_revisions_by_path[path] = revisions - retiring_revisions
+            all_other_revisions |= other_revisions_by_path[path]
+
+    retired = retired_revisions.find_marked(vault, all_other_revisions)
+    return [path for path, others in other_revisions_by_path.items() if others <= retired]
+
+
+def _list_revisions(statement: Handed) -> set[tuple[str, int]]:
+    """Return the key ID and revision number of each share in a statement."""
+    return {(key_id, number) for key_id, number, _group_name, _agent_id in statement.seats}
 
 
 def _read_all(vault: Vault, with_layer: bool) -> dict[str, Handed]:
-    handed: dict[str, Handed] = {}
-    for path, envelope in (item for folder in _FOLDERS for item in paging.walk_objects(vault, folder)):
-        with contextlib.suppress(FormatError):  # it hands nothing over
-            handover = Handover.read_unverified(envelope)
-            bare = [share for share in handover.shares if not share.message_digest]
-            if bare or (with_layer and handover.shares):
-                left_id = "" if isinstance(handover.successor, NewGroup) else handover.agent_id
-                handed[path] = Handed(
-                    frozenset((*share.place, left_id) for share in handover.shares),
-                    frozenset(share.digest for share in bare if not handover.recipient_id),
-                )
-    return handed
+    statements: dict[str, Handed] = {}
+    for prefix in _FOLDERS:
+        for path, envelope in paging.walk_objects(vault, prefix):
+            with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
+                handover = Handover.read_unverified(envelope)
+                has_unlayered_share = any(not share.message_digest for share in handover.shares)
+                if has_unlayered_share or (with_layer and handover.shares):
+                    statements[path] = _summarize(handover)
+    return statements
 
 
-def list_taken(revision: Record, replaced: Set[str]) -> Iterator[Seat]:
+def _summarize(handover: Handover) -> Handed:
+    """Return whom a handover's shares replace, and the digests of those that are kept without a post-quantum layer."""
+    replaced_id = _WHOLE_GROUP if isinstance(handover.successor, NewGroup) else handover.agent_id
+    members = set()
+    copies = set()
+    for share in handover.shares:
+        members.add((share.key_id, share.record, share.group, replaced_id))
+        if not share.message_digest and not handover.recipient_id:
+            copies.add(share.digest)
+    return Handed(frozenset(members), frozenset(copies))
+
+
+def list_taken(revision: Record, replaced_paths: Set[str]) -> Iterator[Seat]:
     """The places of a revision that others have now.
 
     Args:
         replaced: paths of the shares that others have replaced.
     """
     for group in revision.groups:
-        gone = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) in replaced]
-        left_ids = [*(agent.agent_id for agent in gone), *([""] if len(gone) == len(group.agents) else [])]
-        yield from ((revision.key_id, revision.number, group.name, left_id) for left_id in left_ids)
+        replaced = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) in replaced_paths]
+        for agent in replaced:
+            yield revision.key_id, revision.number, group.name, agent.agent_id
+        if len(replaced) == len(group.agents):
+            yield revision.key_id, revision.number, group.name, _WHOLE_GROUP
 
 
-def list_seated(revision: Record, handed: Set[Seat]) -> Iterator[RecordedAgent]:
+def list_seated(revision: Record, members: Set[Seat]) -> Iterator[RecordedAgent]:
     """The agents of a revision whose places, or whose whole group's, are among these."""
     for group in revision.groups:
-        place = (revision.key_id, revision.number, group.name)
-        yield from (agent for agent in group.agents if handed & {(*place, agent.agent_id), (*place, "")})
+        has_whole_group = (revision.key_id, revision.number, group.name, _WHOLE_GROUP) in members
+        for agent in group.agents:
+            if has_whole_group or (revision.key_id, revision.number, group.name, agent.agent_id) in members:
+                yield agent

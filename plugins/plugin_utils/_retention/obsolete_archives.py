@@ -42,8 +42,12 @@ class ObsoleteArchive:
 
     def list_old_agents(self) -> list[tuple[str, RecordedAgent]]:
         """Return each agent of the revisions in use, with the name of their group."""
-        groups = (group for revision in self.in_use for group in revision.groups)
-        return [(group.name, agent) for group in groups for agent in group.agents]
+        agents = []
+        for revision in self.in_use:
+            for group in revision.groups:
+                for agent in group.agents:
+                    agents.append((group.name, agent))
+        return agents
 
 
 def find(
@@ -57,18 +61,22 @@ def find(
     sealed_keys = list(dict.fromkeys(revision.sealed_key for revision in in_use))
     if len(sealed_keys) < 2:
         return
-    usable = [revision for revision in in_use if _can_replace(revision, missing, roster)]
+    replacements = [revision for revision in in_use if _can_replace(revision, missing, roster)]
+    if not replacements:
+        return
+
     for sealed_key in sealed_keys:
-        own = tuple(revision for revision in in_use if revision.sealed_key == sealed_key)
-        if usable and all(has_lost_quorum(revision, roster) for revision in own):
-            revisions = tuple(revision for revision in valid if revision.sealed_key == sealed_key)
-            yield ObsoleteArchive(own[0].key_id, sealed_key, revisions, own, usable[-1])
+        own_in_use = tuple(revision for revision in in_use if revision.sealed_key == sealed_key)
+        if all(has_lost_quorum(revision, roster) for revision in own_in_use):
+            own_valid = tuple(revision for revision in valid if revision.sealed_key == sealed_key)
+            yield ObsoleteArchive(own_in_use[0].key_id, sealed_key, own_valid, own_in_use, replacements[-1])
 
 
 def has_lost_quorum(revision: Record, roster: Roster) -> bool:
     """Return whether so many agents of one group are lost that the others cannot hand it over."""
     for group in revision.groups:
-        if not could_agree(group, [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]):
+        remaining = [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
+        if not could_agree(group, remaining):
             return True
     return False
 
@@ -85,6 +93,7 @@ def _can_replace(revision: Record, missing: Set[str], roster: Roster) -> bool:
         if not roster.has_threshold(group):
             return False
         current = list_current_agents(group, roster)
-        if not could_agree(group, [one for one in current if paths.share(one.agent_id, one.share) not in missing]):
+        holders = [agent for agent in current if paths.share(agent.agent_id, agent.share) not in missing]
+        if not could_agree(group, holders):
             return False
     return True

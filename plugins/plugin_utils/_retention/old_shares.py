@@ -1,6 +1,3 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
 """Shares that nobody needs: those without a post-quantum layer (``protect``), or all replaced ones (``retire``).
 
 Nobody but its agent can see that a share with the layer opens: what is inside is ciphertext. So a share goes only when
@@ -35,7 +32,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roste
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages, layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import (
     ReplacedShares,
+    collect_successors,
     find_stored,
+    have_enough_successors,
     list_shares,
     name_digest,
     path_of,
@@ -84,139 +83,201 @@ class OldShares:
     def walk(self) -> Iterator[Batch]:
         """The shares page by page, then the statements. The caller destroys each batch before it takes the next."""
         for page in decisions.read_targets(self._vault, self._decision):
-            yield self._note(self._find_shares(page))
-        yield self._note(self._find_messages())
+            shares = self._find_shares(page)
+            self._note(shares)
+            yield shares
 
-    def _note(self, batch: Batch) -> Batch:
+        statements = self._find_messages()
+        self._note(statements)
+        yield statements
+
+    def _note(self, batch: Batch) -> None:
         self.gone.update(batch.paths)
         self._changed.update(batch.key_ids)
-        return batch
 
     def make_result(self) -> Result:
         """After ``walk``: a row for each key, and who must act for the remaining shares."""
         coverage = layer_coverage.Coverage(self._vault, self.gone)
-        rows = [
-            row for page in decisions.read_targets(self._vault, self._decision) for row in self._judge(page, coverage)
-        ]
-        warnings = [
-            f"old shares are kept because the successor {name!r} has not proven in the last "
-            f"{agent_proofs.LASTING.days} days that their keys decrypt shares; have them run the playbook prove, then "
-            "try again"
-            for name in sorted(self.unproven)
-        ]
-        if self.silent:
-            names = ", ".join(sorted(self.silent))
-            warnings.append(f"old shares are kept because these successors have not approved this decision: {names}")
-        steps = [
-            f"{', '.join(sorted(names))} must run the playbook {playbook}"
-            for names, playbook in ((self.absent, "approve_decision"), (self.unproven, "prove"))
-            if names
-        ]
+        rows: list[Row] = []
+        for page in decisions.read_targets(self._vault, self._decision):
+            rows += self._judge(page, coverage)
+
+        steps = []
+        for names, playbook in ((self.absent, "approve_decision"), (self.unproven, "prove")):
+            if names:
+                steps.append(f"{', '.join(sorted(names))} must run the playbook {playbook}")
         for row in rows:
             if row["state"] not in ("protected", "retired"):
                 row["missing"] = "; ".join(steps)
-        return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": warnings}
+        return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": self._list_warnings()}
+
+    def _list_warnings(self) -> list[str]:
+        """Return warnings about the successors because of whom old shares are kept."""
+        warnings = []
+        for name in sorted(self.unproven):
+            warnings.append(
+                f"old shares are kept because the successor {name!r} has not proven in the last "
+                f"{agent_proofs.LASTING.days} days that their keys decrypt shares; have them run the playbook prove, "
+                "then try again"
+            )
+        if self.silent:
+            names = ", ".join(sorted(self.silent))
+            warnings.append(f"old shares are kept because these successors have not approved this decision: {names}")
+        return warnings
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
-        vault = self._vault
-        sound, present = current_revisions.read_revisions(vault, [target.key_id for target in page])
-        poll = decisions.read_poll(vault, self._decision_id, self._decision, present)
-        approved = {key_id: revisions for key_id, revisions in present.items() if decisions.is_decided(poll, revisions)}
+        valid, in_use = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
+        poll = decisions.read_poll(self._vault, self._decision_id, self._decision, in_use)
+        approved = {key_id: revisions for key_id, revisions in in_use.items() if decisions.is_decided(poll, revisions)}
         self._approved.update(approved)
-        self.absent.update(
-            agent.name
-            for revisions in present.values()
-            for agent in list_agents(revisions)
-            if not has_voted(agent, poll)
-        )
-        named = {digest for target in page for digest in target.sealed_keys}
-        known = {key_id: sound[key_id] for key_id in approved}
-        replaced = self._find_replaced(known, approved, poll, named)
-        for revision in (revision for revisions in known.values() for revision in revisions):
-            self._taken.update(handed_messages.list_taken(revision, replaced.keys()))
-        self._unseen.update(self._find_unseen(approved, poll, named))
+        for revisions in in_use.values():
+            for agent in list_agents(revisions):
+                if not has_voted(agent, poll):
+                    self.absent.add(agent.name)
+
+        named_digests: set[str] = set()
+        for target in page:
+            named_digests.update(target.sealed_keys)
+        valid_of_approved = {key_id: valid[key_id] for key_id in approved}
+        replaced = self._find_replaced(valid_of_approved, approved, poll, named_digests)
+        for revisions in valid_of_approved.values():
+            for revision in revisions:
+                self._taken.update(handed_messages.list_taken(revision, replaced.keys()))
+        self._unseen.update(self._find_unseen(approved, poll, named_digests))
+
         if self._retires:
-            going = vault.exists(stored_shares.list_names(replaced))
-            return Batch(going, {replaced[stored_shares.name_plainly(path)] for path in going}, "replaced shares")
-        own = self._find_own(approved, poll, named)
-        existing = vault.exists(replaced)
-        bare = {**own, **{path: key_id for path, key_id in replaced.items() if path in existing}}
-        return Batch(bare.keys(), set(bare.values()), "shares without their post-quantum layer")
+            stored_paths = self._vault.exists(stored_shares.list_names(replaced))
+            key_ids = {replaced[stored_shares.name_plainly(path)] for path in stored_paths}
+            return Batch(stored_paths, key_ids, "replaced shares")
+
+        unlayered = self._find_own(approved, poll, named_digests)
+        existing = self._vault.exists(replaced)
+        for path, key_id in replaced.items():
+            if path in existing:
+                unlayered[path] = key_id
+        return Batch(unlayered.keys(), set(unlayered.values()), "shares without their post-quantum layer")
 
     def _find_messages(self) -> Batch:
         """The statements of which nobody needs a share any more."""
-        handed = handed_messages.read(self._vault, self._retires)
-        needed = {key_id for each in handed.values() for key_id, *dummy in each.seats - self._taken}
-        needed -= destroyed_archives.find(self._vault, needed)
-        going = {
-            path: {key_id for key_id, *dummy in each.seats}
-            for path, each in handed.items()
-            if not any(seat[0] in needed for seat in each.seats - self._taken) and not each.copies & self._unseen
-        }
-        return Batch(
-            going.keys(),
-            set[str]().union(*going.values()),
-            "handed over" if self._retires else "handed over without a post-quantum layer",
-        )
+        statements = handed_messages.read(self._vault, self._retires)
+        needed_key_ids: set[str] = set()
+        for statement in statements.values():
+            needed_key_ids |= _list_key_ids(statement.seats - self._taken)
+        needed_key_ids -= destroyed_archives.find(self._vault, needed_key_ids)
+
+        paths_to_destroy = set()
+        key_ids: set[str] = set()
+        for path, statement in statements.items():
+            unfinished_key_ids = _list_key_ids(statement.seats - self._taken)
+            if unfinished_key_ids & needed_key_ids or statement.copies & self._unseen:
+                continue
+            paths_to_destroy.add(path)
+            key_ids |= _list_key_ids(statement.seats)
+
+        description = "handed over" if self._retires else "handed over without a post-quantum layer"
+        return Batch(paths_to_destroy, key_ids, description)
 
     def _judge(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[Row]:
         """A row for each of these keys."""
-        sound, present = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
+        valid, in_use = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
         if self._retires:
-            left = self._vault.exists(stored_shares.list_names(self._replaced.find(sound, present))) - self.gone
-            lying_open = {key_id for key_id in sound if left & stored_shares.list_names(list_shares(sound[key_id]))}
+            goal = "retired"
+            unfinished = self._find_keys_with_replaced_shares(valid, in_use)
         else:
-            lying_open = set(coverage.find_open(sound, self.gone))
-        done = "retired" if self._retires else "protected"
-        states = {True: f"not {done}", False: done}
-        return [
-            {
-                "key_id": target.key_id,
-                "key_owner": target.key_owner,
-                "changed": target.key_id in self._changed,
-                "state": states[target.key_id in lying_open] if target.key_id in self._approved else "not approved",
-                "missing": "",
-            }
-            for target in page
-        ]
+            goal = "protected"
+            unfinished = set(coverage.find_open(valid, self.gone))
 
-    def _find_own(self, approved: Mapping[str, Iterable[Record]], poll: Poll, named: Set[str]) -> dict[str, str]:
-        """The shares that go of agents who have approved, each with its key ID."""
-        wanted = {
-            path_of(agent): key_id
-            for key_id, revisions in approved.items()
-            for agent in list_agents(revisions)
-            if agent.share in named and has_voted(agent, poll)
-        }
-        return {path: wanted[path] for path in stored_shares.find_twins(self._vault, wanted)}
-
-    def _find_unseen(self, approved: Sound, poll: Poll, named: Set[str]) -> set[str]:
-        agents = (agent for revisions in approved.values() for agent in list_agents(revisions))
-        unseen = {path_of(agent) for agent in agents if agent.share not in named or not has_voted(agent, poll)}
-        return {name_digest(path) for path in unseen - self._vault.exists(unseen)}
-
-    def _find_replaced(self, sound: Sound, approved: Sound, poll: Poll, named: Set[str]) -> dict[str, str]:
-        """The same of former agents, also where they are gone already."""
-        replaced = {
-            path: heirs for path, heirs in self._replaced.find(sound, approved).items() if name_digest(path) in named
-        }
-        heirs = {heir for some in replaced.values() for each in some for heir in each.agents}
-        opening = {heir for heir in heirs if heir.share in named and has_voted(heir, poll)}
-        opening = find_stored(self._vault, opening, self._retires)
-        able = opening - self._find_unproven(opening)
-        going = {path for path, some in replaced.items() if all(each.are_enough(able.__contains__) for each in some)}
-        for path in replaced.keys() - going:
-            waiting = {heir for each in replaced[path] for heir in each.agents}
-            if all(each.are_enough(opening.__contains__) for each in replaced[path]):
-                self.unproven.update(heir.name for heir in waiting & (opening - able))
+        rows = []
+        for target in page:
+            if target.key_id not in self._approved:
+                state = "not approved"
+            elif target.key_id in unfinished:
+                state = f"not {goal}"
             else:
-                self.silent.update(heir.name for heir in waiting if not has_voted(heir, poll))
-        return {path: key_id for key_id, revisions in sound.items() for path in list_shares(revisions) & going}
+                state = goal
+            changed = target.key_id in self._changed
+            rows.append(Row(key_id=target.key_id, key_owner=target.key_owner, changed=changed, state=state, missing=""))
+        return rows
 
-    def _find_unproven(self, heirs: Set[RecordedAgent]) -> set[RecordedAgent]:
-        agents = {heir.agent_id: heir.signing_certificate for heir in heirs}
-        proofs = agent_proofs.read(self._vault, agents)
-        roster = read_roster(self._vault, self._groups)
-        for agent in (agent for agent in roster.agents if agent.is_lost):
-            proofs.pop(agent.agent_id, None)
-        return {heir for heir in heirs if not agent_proofs.is_current(proofs.get(heir.agent_id), times.now())}
+    def _find_keys_with_replaced_shares(self, valid: Sound, in_use: Sound) -> set[str]:
+        """Return the IDs of the keys for which a former agent's replaced share remains in the vault."""
+        replaced = self._replaced.find(valid, in_use)
+        remaining = self._vault.exists(stored_shares.list_names(replaced)) - self.gone
+        key_ids = set()
+        for key_id, revisions in valid.items():
+            if remaining & stored_shares.list_names(list_shares(revisions)):
+                key_ids.add(key_id)
+        return key_ids
+
+    def _find_own(
+        self, approved: Mapping[str, Iterable[Record]], poll: Poll, named_digests: Set[str]
+    ) -> dict[str, str]:
+        """The shares that go of agents who have approved, each with its key ID."""
+        key_id_by_path = {}
+        for key_id, revisions in approved.items():
+            for agent in list_agents(revisions):
+                if _has_confirmed_share(agent, poll, named_digests):
+                    key_id_by_path[path_of(agent)] = key_id
+        return {path: key_id_by_path[path] for path in stored_shares.find_twins(self._vault, key_id_by_path)}
+
+    def _find_unseen(self, approved: Sound, poll: Poll, named_digests: Set[str]) -> set[str]:
+        unconfirmed = set()
+        for revisions in approved.values():
+            for agent in list_agents(revisions):
+                if not _has_confirmed_share(agent, poll, named_digests):
+                    unconfirmed.add(path_of(agent))
+        existing = self._vault.exists(unconfirmed)
+        return {name_digest(path) for path in unconfirmed - existing}
+
+    def _find_replaced(self, valid: Sound, approved: Sound, poll: Poll, named_digests: Set[str]) -> dict[str, str]:
+        """The same of former agents, also where they are gone already."""
+        replaced = {}
+        successors: set[RecordedAgent] = set()
+        for path, successor_sets in self._replaced.find(valid, approved).items():
+            if name_digest(path) in named_digests:
+                replaced[path] = successor_sets
+                successors |= collect_successors(successor_sets)
+
+        approving = {agent for agent in successors if _has_confirmed_share(agent, poll, named_digests)}
+        confirmed = find_stored(self._vault, approving, allow_unlayered=self._retires)
+        proven = confirmed - self._find_unproven(confirmed)
+
+        paths_to_destroy = set()
+        for path, successor_sets in replaced.items():
+            if have_enough_successors(successor_sets, proven):
+                paths_to_destroy.add(path)
+                continue
+            awaited = collect_successors(successor_sets)
+            if have_enough_successors(successor_sets, confirmed):
+                self.unproven.update(agent.name for agent in awaited & (confirmed - proven))
+            else:
+                self.silent.update(agent.name for agent in awaited if not has_voted(agent, poll))
+
+        key_id_by_path = {}
+        for key_id, revisions in valid.items():
+            for path in list_shares(revisions) & paths_to_destroy:
+                key_id_by_path[path] = key_id
+        return key_id_by_path
+
+    def _find_unproven(self, successors: Set[RecordedAgent]) -> set[RecordedAgent]:
+        certificates = {agent.agent_id: agent.signing_certificate for agent in successors}
+        proofs = agent_proofs.read(self._vault, certificates)
+        for listed in read_roster(self._vault, self._groups).agents:
+            if listed.is_lost:
+                proofs.pop(listed.agent_id, None)
+
+        without_proof = set()
+        for agent in successors:
+            if not agent_proofs.is_current(proofs.get(agent.agent_id), times.now()):
+                without_proof.add(agent)
+        return without_proof
+
+
+def _has_confirmed_share(agent: RecordedAgent, poll: Poll, named_digests: Set[str]) -> bool:
+    """Return whether the decision names the agent's share and has their approval, which implies they decrypted it."""
+    return agent.share in named_digests and has_voted(agent, poll)
+
+
+def _list_key_ids(members: Iterable[handed_messages.Seat]) -> set[str]:
+    """Return the key IDs in these references to recorded agents."""
+    return {key_id for key_id, _number, _group_name, _agent_id in members}

@@ -1,6 +1,3 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
 """Old shares in whose place others are now, and the agents who have those: the heirs.
 
 An agent's place is known by the digest of its share's values, which a succession leaves as it is. When a whole group
@@ -14,7 +11,7 @@ when its heirs open theirs. Who asks here learns what the vault proves of that:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -38,9 +35,22 @@ class Heirs:
     agents: tuple[RecordedAgent, ...]
     needed: int
 
-    def are_enough(self, is_able: Callable[[RecordedAgent], bool]) -> bool:
+    def are_enough(self, eligible: Set[RecordedAgent]) -> bool:
         """Whether as many of them are able as are needed."""
-        return sum(map(is_able, self.agents)) >= self.needed
+        return sum(agent in eligible for agent in self.agents) >= self.needed
+
+
+def have_enough_successors(successor_sets: Iterable[Heirs], eligible: Set[RecordedAgent]) -> bool:
+    """Return whether enough of an old share's successors are eligible in every revision in use."""
+    return all(successors.are_enough(eligible) for successors in successor_sets)
+
+
+def collect_successors(successor_sets: Iterable[Heirs]) -> set[RecordedAgent]:
+    """Return the successors of an old share from all revisions in use."""
+    agents: set[RecordedAgent] = set()
+    for successors in successor_sets:
+        agents.update(successors.agents)
+    return agents
 
 
 class ReplacedShares:
@@ -50,7 +60,7 @@ class ReplacedShares:
         self._vault = vault
         self._taken: dict[tuple[str, str, bytes], frozenset[tuple[str, str]]] = {}
 
-    def find(self, sound: Mapping[str, Sequence[Record]], present: Sound) -> dict[str, list[Heirs]]:
+    def find(self, valid: Mapping[str, Sequence[Record]], in_use: Sound) -> dict[str, list[Heirs]]:
         """By the path of each old share without a post-quantum layer, its heirs in each revision in use.
 
         Args:
@@ -58,44 +68,79 @@ class ReplacedShares:
             present: those of them that are in use.
         """
         replaced: dict[str, list[Heirs]] = {}
-        for key_id, revisions in sound.items():
-            now = present.get(key_id, [])
-            in_use = {agent.share for agent in records.list_agents(now)}
-            former = _list_former(revisions)
-            for revision in (revision for revision in revisions if revision not in now):
-                groups = [each for item in now if item.sealed_key == revision.sealed_key for each in item.groups]
-                for before in revision.groups:
-                    after = [each for each in groups if (each.name, each.kek_id) == (before.name, before.kek_id)]
-                    for agent in (agent for agent in before.agents if agent.share not in in_use):
-                        heirs = [self._find_heirs(key_id, agent, group, former) for group in after]
-                        if heirs and all(each.are_enough(lambda dummy: True) for each in heirs):
-                            replaced[paths.share(agent.agent_id, agent.share)] = heirs
+        for key_id, revisions in valid.items():
+            replaced.update(self._find_for_key(key_id, revisions, in_use.get(key_id, [])))
         return replaced
 
-    def _find_heirs(self, key_id: str, old: RecordedAgent, group: RecordedGroup, former: Iterable[str]) -> Heirs:
-        same = [agent for agent in group.agents if agent.share_digest == old.share_digest]
-        taken = (agent for agent in same or group.agents if self._has_taken(key_id, agent, former))
-        return Heirs(tuple(taken), len(same) or group.threshold)
+    def _find_for_key(self, key_id: str, valid: Sequence[Record], in_use: Sequence[Record]) -> dict[str, list[Heirs]]:
+        """Return the successors of each replaced share of one key, by the share's vault path."""
+        shares_in_use = {agent.share for agent in records.list_agents(in_use)}
+        predecessor_ids = _list_former(valid)
+        replaced = {}
+        for revision in valid:
+            if revision in in_use:
+                continue
+            for old_group in revision.groups:
+                current_groups = _find_current_groups(revision, old_group, in_use)
+                for agent in old_group.agents:
+                    if agent.share in shares_in_use or not current_groups:
+                        continue
+                    successor_sets = []
+                    for group in current_groups:
+                        successor_sets.append(self._find_heirs(key_id, agent, group, predecessor_ids))
+                    if all(len(successors.agents) >= successors.needed for successors in successor_sets):
+                        replaced[paths.share(agent.agent_id, agent.share)] = successor_sets
+        return replaced
 
-    def _has_taken(self, key_id: str, heir: RecordedAgent, former: Iterable[str]) -> bool:
-        return any((key_id, heir.share) in self._read(former_id, heir) for former_id in former)
+    def _find_heirs(
+        self, key_id: str, old: RecordedAgent, group: RecordedGroup, predecessor_ids: Iterable[str]
+    ) -> Heirs:
+        candidates: Sequence[RecordedAgent] = [
+            agent for agent in group.agents if agent.share_digest == old.share_digest
+        ]
+        needed = len(candidates)
+        if not candidates:  # the whole group has new shares
+            candidates = group.agents
+            needed = group.threshold
+        successors = tuple(agent for agent in candidates if self._has_taken(key_id, agent, predecessor_ids))
+        return Heirs(successors, needed)
 
-    def _read(self, former_id: str, heir: RecordedAgent) -> frozenset[tuple[str, str]]:
+    def _has_taken(self, key_id: str, successor: RecordedAgent, predecessor_ids: Iterable[str]) -> bool:
+        for predecessor_id in predecessor_ids:
+            if (key_id, successor.share) in self._read(predecessor_id, successor):
+                return True
+        return False
+
+    def _read(self, predecessor_id: str, successor: RecordedAgent) -> frozenset[tuple[str, str]]:
         """Key ID and digest of all that this heir has taken over from a former agent, or as one of a new group."""
-        pair = (former_id, heir.agent_id, heir.signing_certificate)
-        if pair not in self._taken:
-            shares = handovers.walk_signed_for(self._vault, former_id, heir, paths.takeover, paths.succession)
-            self._taken[pair] = frozenset((share.key_id, share.share) for share in shares)
-        return self._taken[pair]
+        cache_key = (predecessor_id, successor.agent_id, successor.signing_certificate)
+        if cache_key not in self._taken:
+            shares = handovers.walk_signed_for(self._vault, predecessor_id, successor, paths.takeover, paths.succession)
+            self._taken[cache_key] = frozenset((share.key_id, share.share) for share in shares)
+        return self._taken[cache_key]
+
+
+def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Iterable[Record]) -> list[RecordedGroup]:
+    """Return the groups in use that have the same sealed key, name and key-encryption key as a superseded group."""
+    groups = []
+    for current in in_use:
+        if current.sealed_key != revision.sealed_key:
+            continue
+        for group in current.groups:
+            if (group.name, group.kek_id) == (old_group.name, old_group.kek_id):
+                groups.append(group)
+    return groups
 
 
 def _list_former(revisions: Iterable[Record]) -> set[str]:
     """IDs of all agents and groups that one can have taken a share over from, or with."""
-    former: set[str] = set()
-    for group in (group for revision in revisions for group in revision.groups):
-        ids = [agent.agent_id for agent in group.agents]
-        former.update((*ids, make_group_id(group.name, group.threshold, ids)))
-    return former
+    predecessor_ids: set[str] = set()
+    for revision in revisions:
+        for group in revision.groups:
+            agent_ids = [agent.agent_id for agent in group.agents]
+            predecessor_ids.update(agent_ids)
+            predecessor_ids.add(make_group_id(group.name, group.threshold, agent_ids))
+    return predecessor_ids
 
 
 class NamedShares:
@@ -109,57 +154,92 @@ class NamedShares:
         self._retires = purpose == "retire"
         self._replaced = ReplacedShares(vault)
         self._messages = handed_messages.read(vault, self._retires).values()
-        self._handed = {seat for handed in self._messages for seat in handed.seats}
+        #: The recorded agents and groups for whose replacement a statement still contains shares.
+        self._handed: set[handed_messages.Seat] = set()
+        for statement in self._messages:
+            self._handed.update(statement.seats)
+        #: The recorded agents and groups whose replaced shares the decision names.
         self._taken: set[handed_messages.Seat] = set()
         self._has_shares = False
 
     def has_work(self) -> bool:
         """Whether the decision would destroy anything of the keys that ``find`` has seen."""
-        return self._has_shares or any(handed.seats <= self._taken for handed in self._messages)
+        return self._has_shares or any(statement.seats <= self._taken for statement in self._messages)
 
-    def find(self, sound: Sound, present: Sound) -> dict[str, tuple[str, ...]]:
+    def find(self, valid: Sound, in_use: Sound) -> dict[str, tuple[str, ...]]:
         """By key ID, the digests that a decision about these keys names.
 
         Args:
             sound: all sound revisions of the keys.
             present: those of them that are in use.
         """
-        own = {key_id: list_shares(revisions) for key_id, revisions in present.items()}
-        going = stored_shares.find_twins(self._vault, () if self._retires else frozenset[str]().union(*own.values()))
-        self._has_shares |= bool(going)
-        named = {key_id: set(own.get(key_id, frozenset()) & going) for key_id in sound}
-        replaced = self._replaced.find(sound, present)
+        named_paths = self._find_duplicates(valid, in_use)
+
+        replaced = self._replaced.find(valid, in_use)
+        # To retire, a replaced share counts with or without the post-quantum layer; to protect, only without it.
         existing = stored_shares.find(self._vault, replaced) if self._retires else self._vault.exists(replaced)
-        heirs = {path: {agent for some in each for agent in some.agents} for path, each in replaced.items()}
-        able = find_stored(self._vault, frozenset().union(*heirs.values()), self._retires)
-        for key_id, revisions in sound.items():
-            handed = self._list_handed(revisions)
+        successors: set[RecordedAgent] = set()
+        for successor_sets in replaced.values():
+            successors |= collect_successors(successor_sets)
+        holders = find_stored(self._vault, successors, allow_unlayered=self._retires)
+
+        digests = {}
+        for key_id, revisions in valid.items():
+            named = named_paths[key_id]
+            in_statements = self._list_handed(revisions)
             for path in list_shares(revisions) & replaced.keys():
-                if (path in existing or path in handed) and all(
-                    each.are_enough(able.__contains__) for each in replaced[path]
-                ):
-                    named[key_id].update({path, *map(path_of, able & heirs[path])})
-                    self._has_shares |= path in existing
-            gone = {path for path in named[key_id] if path in replaced}
-            self._taken.update(seat for item in revisions for seat in handed_messages.list_taken(item, gone))
-        return {key_id: tuple(sorted({name_digest(path) for path in shares})) for key_id, shares in named.items()}
+                if path not in existing and path not in in_statements:
+                    continue
+                if not have_enough_successors(replaced[path], holders):
+                    continue
+                named.add(path)
+                for successor in holders & collect_successors(replaced[path]):
+                    named.add(path_of(successor))
+                if path in existing:
+                    self._has_shares = True
+
+            paths_to_destroy = {path for path in named if path in replaced}
+            for revision in revisions:
+                self._taken.update(handed_messages.list_taken(revision, paths_to_destroy))
+            digests[key_id] = tuple(sorted({name_digest(path) for path in named}))
+        return digests
+
+    def _find_duplicates(self, key_ids: Iterable[str], in_use: Sound) -> dict[str, set[str]]:
+        """Return, by key ID, the paths of current shares that are stored both with and without the post-quantum layer.
+
+        The sets are empty for the purpose ``retire``, which destroys no current share.
+        """
+        paths_by_key = {key_id: list_shares(revisions) for key_id, revisions in in_use.items()}
+        candidates: set[str] = set()
+        if not self._retires:
+            for share_paths in paths_by_key.values():
+                candidates.update(share_paths)
+
+        duplicates = stored_shares.find_twins(self._vault, candidates)
+        if duplicates:
+            self._has_shares = True
+        return {key_id: set(paths_by_key.get(key_id, frozenset()) & duplicates) for key_id in key_ids}
 
     def _list_handed(self, revisions: Iterable[Record]) -> set[str]:
         """The shares of those whose places somebody has handed over without the layer."""
-        return {
-            path_of(agent) for revision in revisions for agent in handed_messages.list_seated(revision, self._handed)
-        }
+        share_paths = set()
+        for revision in revisions:
+            for agent in handed_messages.list_seated(revision, self._handed):
+                share_paths.add(path_of(agent))
+        return share_paths
 
 
-def find_stored(vault: Vault, heirs: Set[RecordedAgent], retires: bool) -> set[RecordedAgent]:
+def find_stored(vault: Vault, successors: Set[RecordedAgent], allow_unlayered: bool) -> set[RecordedAgent]:
     """The heirs whose shares are in the vault; to ``protect``, with the post-quantum layer."""
-    stored = (stored_shares.find if retires else stored_shares.find_layered)(vault, map(path_of, heirs))
-    return {heir for heir in heirs if path_of(heir) in stored}
+    share_paths = [path_of(agent) for agent in successors]
+    find_shares = stored_shares.find if allow_unlayered else stored_shares.find_layered
+    stored = find_shares(vault, share_paths)
+    return {agent for agent in successors if path_of(agent) in stored}
 
 
 def list_shares(revisions: Iterable[Record]) -> frozenset[str]:
     """Where the shares of these revisions are without the layer."""
-    return frozenset(map(path_of, list_agents(revisions)))
+    return frozenset(path_of(agent) for agent in list_agents(revisions))
 
 
 def path_of(agent: RecordedAgent) -> str:

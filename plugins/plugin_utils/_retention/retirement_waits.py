@@ -45,7 +45,9 @@ class Wait:
         """Return when it ends. Any number of objections extends it once."""
         if self.start is None:
             return None
-        return self.start + (PERIOD if self.objection is None else 2 * PERIOD)
+        if self.objection is None:
+            return self.start + PERIOD
+        return self.start + 2 * PERIOD
 
     @property
     def is_over(self) -> bool:
@@ -58,17 +60,21 @@ def read(vault: Vault, decision_id: str) -> Wait:
     wait_path = paths.retirement_wait(decision_id)
     objection_path = paths.retirement_objection(decision_id)
     objects = vault.read([wait_path, objection_path])
+
     objection = None
     if objection_path in objects:
         note = notes.load(objects[objection_path], _OBJECTION, ("agent", "reason"))
         objection = f"{note['agent']}: {note['reason']}" if note else "its note is damaged"
-    return Wait(wait_path in objects, _read_start(objects.get(wait_path, b"")), objection)
+    start_time = _read_start(objects.get(wait_path, b""))
+    return Wait(is_started=wait_path in objects, start=start_time, objection=objection)
 
 
 def _read_start(content: bytes) -> datetime.datetime | None:
     note = notes.load(content, _WAIT, ())
+    if not note:
+        return None
     try:
-        return times.parse(note["created"]) if note else None
+        return times.parse(note["created"])
     except FormatError:
         return None
 
@@ -88,10 +94,18 @@ def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
 
     A wait must not run on unseen after the old agents are back in the inventory.
     """
-    started = (path.rpartition("/")[2] for path in paging.walk_paths(vault, paths.retirement_wait("")))
-    names = {paths.closed_retirement(decision_id) for decision_id in started if decision_id not in decision_ids}
-    new = names - vault.exists(names)
-    return bool(new) and bool(vault.create(dict.fromkeys(new, notes.dump(_CLOSED))))
+    closing_paths = set()
+    for path in paging.walk_paths(vault, paths.retirement_wait("")):
+        decision_id = path.rpartition("/")[2]
+        if decision_id not in decision_ids:
+            closing_paths.add(paths.closed_retirement(decision_id))
+
+    missing = closing_paths - vault.exists(closing_paths)
+    if not missing:
+        return False
+    content = notes.dump(_CLOSED)
+    created = vault.create(dict.fromkeys(missing, content))
+    return bool(created)
 
 
 def is_closed(vault: Vault, decision_id: str) -> bool:

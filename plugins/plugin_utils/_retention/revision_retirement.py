@@ -103,10 +103,16 @@ class RevisionRetirement:
         digests: dict[str, set[str]] = {}
         owners = {}
         for archive in self.archives:
-            new_shares = (agent.share for agent in records.list_agents([archive.replacement]))
-            digests.setdefault(archive.key_id, set()).update([archive.sealed_key, *new_shares])
+            named = digests.setdefault(archive.key_id, set())
+            named.add(archive.sealed_key)
+            for agent in records.list_agents([archive.replacement]):
+                named.add(agent.share)
             owners[archive.key_id] = archive.replacement.key_owner
-        return [Target(key_id, owners[key_id], tuple(sorted(named)), 0) for key_id, named in digests.items()]
+
+        targets = []
+        for key_id, named in digests.items():
+            targets.append(Target(key_id, owners[key_id], tuple(sorted(named)), holds=0))
+        return targets
 
 
 @dataclass(frozen=True)
@@ -126,33 +132,50 @@ def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> l
     covered: dict[str, list[ObsoleteArchive]] = {}
     uncovered: dict[frozenset[str], list[ObsoleteArchive]] = {}
     for archive in archives:
-        found = next((each for each in open_decisions if _covers(each, archive, roster)), None)
-        if found:
-            covered.setdefault(found.decision_id, []).append(archive)
+        covering = _find_covering_decision(open_decisions, archive, roster)
+        if covering:
+            covered.setdefault(covering.decision_id, []).append(archive)
         else:
             # One decision for each set of agents, so that no group waits for another.
             agents = records.list_agents([*archive.in_use, archive.replacement])
-            uncovered.setdefault(frozenset(agent.agent_id for agent in agents), []).append(archive)
-    retirements = [
-        _read_progress(vault, each, covered[each.decision_id], roster)
-        for each in open_decisions
-        if each.decision_id in covered
-    ]
-    return retirements + [RevisionRetirement(tuple(group)) for group in uncovered.values()]
+            agent_ids = frozenset(agent.agent_id for agent in agents)
+            uncovered.setdefault(agent_ids, []).append(archive)
+
+    retirements = []
+    for decision in open_decisions:
+        if decision.decision_id in covered:
+            retirements.append(_read_progress(vault, decision, covered[decision.decision_id], roster))
+    for undecided_archives in uncovered.values():
+        retirements.append(RevisionRetirement(tuple(undecided_archives)))
+    return retirements
+
+
+def _find_covering_decision(
+    open_decisions: Iterable[_OpenDecision], archive: ObsoleteArchive, roster: Roster
+) -> _OpenDecision | None:
+    """Return the first decision that names the obsolete archive and enough of its replacement shares, or None."""
+    for decision in open_decisions:
+        if _covers(decision, archive, roster):
+            return decision
+    return None
 
 
 def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
     found = []
     for path, content in paging.walk_objects(vault, "decisions/"):
         decision_id = path.partition("/")[2]
-        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):  # a page of targets, or expired
+        # Objects that are only a page of targets, and expired decisions, are skipped.
+        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
             decision = decision_statement.verify(content, decision_id)
             decision_statement.require_open(decision)
-            if decision.purpose == RETIRE_REVISION and not retirement_waits.is_closed(vault, decision_id):
-                targets = (target for page in decisions.read_targets(vault, decision) for target in page)
-                named = {target.key_id: frozenset(target.sealed_keys) for target in targets}
-                found.append(_OpenDecision(decision_id, decision, named))
-    return sorted(found, key=lambda each: each.decision.created)
+            if decision.purpose != RETIRE_REVISION or retirement_waits.is_closed(vault, decision_id):
+                continue
+            named = {}
+            for page in decisions.read_targets(vault, decision):
+                for target in page:
+                    named[target.key_id] = frozenset(target.sealed_keys)
+            found.append(_OpenDecision(decision_id, decision, named))
+    return sorted(found, key=lambda open_decision: open_decision.decision.created)
 
 
 def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
@@ -163,30 +186,38 @@ def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -
     return all(could_agree(group, _list_named(group, named, roster)) for group in archive.replacement.groups)
 
 
-def _list_named(group: RecordedGroup, named: Set[str], roster: Roster) -> list[RecordedAgent]:
-    return [agent for agent in list_current_agents(group, roster) if agent.share in named]
+def _list_named(group: RecordedGroup, named_digests: Set[str], roster: Roster) -> list[RecordedAgent]:
+    return [agent for agent in list_current_agents(group, roster) if agent.share in named_digests]
 
 
 def _read_progress(
     vault: Vault, decision: _OpenDecision, archives: Sequence[ObsoleteArchive], roster: Roster
 ) -> RevisionRetirement:
-    revisions = [revision for archive in archives for revision in (*archive.in_use, archive.replacement)]
+    revisions: list[Record] = []
+    old_revisions: list[Record] = []
+    for archive in archives:
+        old_revisions.extend(archive.in_use)
+        revisions.extend(archive.in_use)
+        revisions.append(archive.replacement)
     poll = decisions.read_poll(vault, decision.decision_id, decision.decision, {"": revisions})
+
     verifiers: dict[str, RecordedAgent] = {}
     unanswered: dict[tuple[str, bytes], RecordedAgent] = {}
     for archive in archives:
         for group in archive.replacement.groups:  # 2
             named = _list_named(group, decision.named[archive.key_id], roster)
             voted = [agent for agent in named if has_voted(agent, poll)]
-            if not could_agree(group, voted):
-                verifiers.update((agent.agent_id, agent) for agent in named if agent not in voted)
+            if could_agree(group, voted):
+                continue
+            for agent in named:
+                if agent not in voted:
+                    verifiers[agent.agent_id] = agent
         for _group_name, agent in archive.list_old_agents():
             if not has_voted(agent, poll):
                 unanswered[agent.agent_id, agent.signing_certificate] = agent
-    # Each revision counts by itself, or the agents of a forged one would stand in for those of the genuine one.
-    is_unanimous = all(
-        _is_unanimous(revision, poll, roster) for archive in archives for revision in archive.in_use
-    )  # 3
+
+    # Each revision is evaluated separately, or the agents of a forged one could replace those of the genuine one.
+    is_unanimous = all(_is_unanimous(revision, poll, roster) for revision in old_revisions)  # 3
     return RevisionRetirement(
         archives=tuple(archives),
         decision_id=decision.decision_id,
@@ -200,13 +231,18 @@ def _read_progress(
 def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
     remaining = []
     for group in revision.groups:
-        remaining += [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
+        for agent in group.agents:
+            if not roster.is_reported_lost(group.name, agent):
+                remaining.append(agent)
     return bool(remaining) and all(has_voted(agent, poll) for agent in remaining)
 
 
 def list_revisions(retirement: RevisionRetirement) -> list[Record]:
     """Return the revisions that it retires."""
-    return [revision for archive in retirement.archives for revision in archive.revisions]
+    revisions: list[Record] = []
+    for archive in retirement.archives:
+        revisions.extend(archive.revisions)
+    return revisions
 
 
 def find_objects(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
@@ -215,4 +251,7 @@ def find_objects(vault: Vault, retirement: RevisionRetirement, all_revisions: It
     numbers = {(revision.key_id, revision.number) for revision in retiring}
     others = (revision for revision in all_revisions if (revision.key_id, revision.number) not in numbers)
     shares = retired_revisions.list_shares(retiring) - retired_revisions.list_shares(others)
-    return [*handed_messages.list_obsolete(vault, retiring), *sorted(vault.exists(stored_shares.list_names(shares)))]
+
+    statement_paths = handed_messages.list_obsolete(vault, retiring)
+    share_paths = vault.exists(stored_shares.list_names(shares))
+    return statement_paths + sorted(share_paths)

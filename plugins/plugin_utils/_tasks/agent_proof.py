@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
@@ -30,10 +30,11 @@ _KEY_LOSSES = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "F
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Have an agent open a sample of its shares."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded("prove", []):
         task.require_own_machine("agent_proof")
-        return add_warnings(_prove(task), remarks)
+        result = _prove(task)
+        return add_warnings(result, warnings)
 
 
 def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -42,37 +43,56 @@ def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
     if size < 1:
         raise OptionError("sample: must be 1 or more")
     sample = _draw(task.vault, name, size)
+
     challenges = {}
-    expected = {}
+    expected_answers = {}
     for agent in sample.agents.values():
         public_key = identity.make_canonical(identity.public_key_of_certificate(agent.encryption_certificate))
-        challenges[agent.agent_id], expected[agent.agent_id] = possession.make_challenge(public_key, agent.agent_id)
-    relay = protocol.FailRequest(shares=sample.shares, signers=sample.list_signers())
-    request = protocol.ProveRequest(**relay, challenges=challenges, keys=_fetch(task.vault, sample, name))
+        challenge, expected_answer = possession.make_challenge(public_key, agent.agent_id)
+        challenges[agent.agent_id] = challenge
+        expected_answers[agent.agent_id] = expected_answer
+
+    fail_request = protocol.FailRequest(shares=sample.shares, signers=sample.list_signers())
+    sampled_keys = _fetch(task.vault, sample, name)
+    request = protocol.ProveRequest(**fail_request, challenges=challenges, keys=sampled_keys)
     try:
         reply = task.call(protocol.PROVE, request)
     except HostFailed as error:
         if task.check_mode or not _is_key_loss(error):
             raise
-        raise HostFailed({**error.result, "msg": f"{error}. {_record_failure(task, relay)}"}) from None
+        remedy = _record_failure(task, fail_request)
+        raise HostFailed({**error.result, "msg": f"{error}. {remedy}"}) from None
+
     proof = reply.relay
     if "missing_key" in proof:
         message = proof["missing_key"]
         if not task.check_mode:
-            message = f"{message}. {_record_failure(task, relay)}"
+            remedy = _record_failure(task, fail_request)
+            message = f"{message}. {remedy}"
         failure = {**reply.raw, "failed": True, "msg": message, "error_class": OptionError.__name__}
         failure.pop("results", None)
         raise HostFailed(failure)
+
     agent_id = proof["agent_id"]
-    possession.check_answer(expected.get(agent_id, ""), proof["answer"])
-    problems = [f"{row['key_id'][:16]}...: {row['problem']}" for row in reply.results if row["problem"]]
-    opened = len(reply.results) - len(problems)
+    possession.check_answer(expected_answers.get(agent_id, ""), proof["answer"])
+    warnings = []
+    for row in reply.results:
+        if row["problem"]:
+            warnings.append(f"a share does not open: {row['key_id'][:16]}...: {row['problem']}")
+    decrypted = len(reply.results) - len(warnings)
+
     if not task.check_mode:
-        detail = f"{name} ({agent_id[:16]}) opened {opened} of {len(reply.results)} shares, and has {sample.shares}"
-        task.log.write("prove", "failed" if problems else "success", detail=detail)
+        detail = f"{name} ({agent_id[:16]}) opened {decrypted} of {len(reply.results)} shares, and has {sample.shares}"
+        task.log.write("prove", "failed" if warnings else "success", detail=detail)
         _store(task.vault, agent_id, proof["proof"])
-    result = {"changed": True, "agent_id": agent_id, "shares": sample.shares, "opened": opened}
-    return add_warnings({**result, "results": reply.results}, [f"a share does not open: {text}" for text in problems])
+    result = {
+        "changed": True,
+        "agent_id": agent_id,
+        "shares": sample.shares,
+        "opened": decrypted,
+        "results": reply.results,
+    }
+    return add_warnings(result, warnings)
 
 
 def _is_key_loss(error: HostFailed) -> bool:
@@ -80,19 +100,21 @@ def _is_key_loss(error: HostFailed) -> bool:
     return error.result.get("error_class") in _KEY_LOSSES
 
 
-def _record_failure(task: ControllerTask[protocol.Options], relay: protocol.FailRequest) -> str:
+def _record_failure(task: ControllerTask[protocol.Options], request: protocol.FailRequest) -> str:
     """Store a failed proof if the signing key still works; returns what the agent must do next."""
     try:
-        signed = task.call(protocol.FAIL, relay).relay
+        signed = task.call(protocol.FAIL, request).relay
     except HostFailed:
-        signed = {}  # the signing key is lost, too, as the message below says
+        signed = {}  # the signing key is lost too, which the message below reports
     for agent_id, proof in signed.items():
         _store(task.vault, agent_id, proof)
-    outcome = (
-        "A failed proof was recorded and cancels your earlier one; if this vault is a copy, return it for merge"
-        if signed
-        else "The failure cannot be recorded without your signing key, so your earlier proof still counts"
-    )
+
+    if signed:
+        outcome = (
+            "A failed proof was recorded and cancels your earlier one; if this vault is a copy, return it for merge"
+        )
+    else:
+        outcome = "The failure cannot be recorded without your signing key, so your earlier proof still counts"
     return (
         f"{outcome}. Restore the key and run prove again, or have the administrator add "
         f"'lost: [{task.params['agent']}]' to your recovery group"
@@ -100,15 +122,15 @@ def _record_failure(task: ControllerTask[protocol.Options], relay: protocol.Fail
 
 
 def _store(vault: Vault, agent_id: str, proof: str) -> None:
-    numbered.add(vault, paths.proof, {agent_id: lambda dummy: canonical.decode(proof)})
+    numbered.add(vault, paths.proof, {agent_id: lambda _number: canonical.decode(proof)})
 
 
 def _fetch(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:
     """Records and shares of the sample, by key ID."""
-    wanted: Sound = {}
+    revisions_by_key: Sound = {}
     for revision in sample.list_revisions():
-        wanted.setdefault(revision.key_id, []).append(revision)
-    return vault_contents.read_for_agent(vault, wanted, name)
+        revisions_by_key.setdefault(revision.key_id, []).append(revision)
+    return vault_contents.read_for_agent(vault, revisions_by_key, name)
 
 
 class _Sample:
@@ -125,23 +147,28 @@ class _Sample:
         self._drawn: list[Record] = []
         self._newest: dict[tuple[str, bool], Record] = {}
 
-    def offer(self, revision: Record, own: list[RecordedAgent]) -> None:
+    def offer(self, revision: Record, own_entries: list[RecordedAgent]) -> None:
         """Each revision has the same chance, without all of them in memory (reservoir sampling)."""
         self.shares += 1
         if len(self._drawn) < self._size:
             self._drawn.append(revision)
-        elif (index := secrets.randbelow(self.shares)) < self._size:
-            self._drawn[index] = revision
-        for agent in own:
+        else:
+            index = secrets.randbelow(self.shares)
+            if index < self._size:
+                self._drawn[index] = revision
+
+        for agent in own_entries:
             self.agents[agent.agent_id, agent.signing_certificate] = agent
             kind = (agent.agent_id, bool(revision.wrapping))
-            if revision.created >= self._newest.get(kind, revision).created:
+            newest = self._newest.get(kind)
+            if newest is None or revision.created >= newest.created:
                 self._newest[kind] = revision
 
     def list_revisions(self) -> list[Record]:
         """The sample."""
-        drawn = secrets.SystemRandom().sample(self._drawn, len(self._drawn))
-        return list(dict.fromkeys([*self._newest.values(), *drawn]))[: self._size]
+        shuffled = secrets.SystemRandom().sample(self._drawn, len(self._drawn))
+        distinct = list(dict.fromkeys([*self._newest.values(), *shuffled]))
+        return distinct[: self._size]
 
     def list_signers(self) -> dict[str, list[str]]:
         """By agent ID, the IDs of the signing keys that the records name."""
@@ -154,12 +181,15 @@ class _Sample:
 def _draw(vault: Vault, name: str, size: int) -> _Sample:
     sample = _Sample(size)
     names: set[str] = set()
-    for dummy, present in current_revisions.walk_present(vault):
-        for revision in (item for revisions in present.values() for item in revisions):
-            agents = [agent for group in revision.groups for agent in group.agents]
-            names.update(agent.name for agent in agents)
-            if own := [agent for agent in agents if agent.name == name]:
-                sample.offer(revision, own)
+    for _valid, in_use in current_revisions.walk_present(vault):
+        for revisions in in_use.values():
+            for revision in revisions:
+                agents = list(list_agents([revision]))
+                names.update(agent.name for agent in agents)
+                own_entries = [agent for agent in agents if agent.name == name]
+                if own_entries:
+                    sample.offer(revision, own_entries)
+
     if not sample.shares:
         raise AgentUnknown(f"agent: no record in this vault names an agent {name!r}{suggest(name, names)}")
     return sample

@@ -11,8 +11,9 @@ again to today's whole group.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
@@ -22,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -51,38 +53,54 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Put the successors of an agent, or of a group, into its place."""
     if (task.params["agent"] is None) == (task.params["group"] is None):
         raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
-    return _replace_agents(task, task.params["agent"]) if task.params["agent"] else _replace_group(task)
+    if task.params["agent"]:
+        return _replace_agents(task, task.params["agent"])
+    return _replace_group(task)
 
 
 def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskResult:
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
-    recipients, warnings = stored_shares.read_recipients(options, groups, None)
-    successors = {agent.agent_id: agent for group in groups for agent in group.agents}
+    kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
+    successors = {}
+    for group in groups:
+        for agent in group.agents:
+            successors[agent.agent_id] = agent
+
     members = Members(task.vault)
-    named = members.resolve("agent", name)
-    leaving = named - successors.keys()  # the successor may have the same name
-    taken = {
-        agent_id: [item for successor in successors.values() if (item := read_taken(task.vault, successor, agent_id))]
-        for agent_id in leaving
-    }
+    named_ids = members.resolve("agent", name)
+    departing_ids = named_ids - successors.keys()  # the successor may have the same name
+    takeovers = {}
+    for departing_id in departing_ids:
+        accepted = []
+        for successor in successors.values():
+            takeover = read_taken(task.vault, successor, departing_id)
+            if takeover:
+                accepted.append(takeover)
+        takeovers[departing_id] = accepted
+
     results: list[protocol.Row] = []
-    for sound, present in current_revisions.walk_present(task.vault):
-        for agent_id, items in taken.items():
-            for item in items:
-                item.add_signers(handovers.colleagues_of(sound, agent_id))
-        results += _complete(task, sound, present, make_change(name, taken, sound, present), recipients)
-    if not leaving or (not results and named != leaving and missing_steps.has_successor(task.vault, named - leaving)):
+    for valid, in_use in current_revisions.walk_present(task.vault):
+        for departing_id, accepted in takeovers.items():
+            for takeover in accepted:
+                takeover.add_signers(handovers.colleagues_of(valid, departing_id))
+        change = make_change(name, takeovers, valid, in_use)
+        results += _complete(task, valid, in_use, change, kem_recipients)
+
+    still_listed = named_ids - departing_ids
+    if not departing_ids or (not results and still_listed and missing_steps.has_successor(task.vault, still_listed)):
         raise OptionError(
             f"recovery_groups: {name!r} is still an agent there, with the same keys. Replace that entry with the "
             "successor's agent.yml first, or hosts keep archiving to the departing agent"
         )
-    result = _conclude(
-        task,
-        results,
-        lambda group: any(agent.agent_id in leaving for agent in group.agents),
-        lambda missing: missing_steps.explain_agent(task.vault, members.names, name, leaving, successors, missing),
-    )
+
+    def has_departing_agent(group: RecordedGroup) -> bool:
+        return any(agent.agent_id in departing_ids for agent in group.agents)
+
+    def explain_missing(rows: list[protocol.Row]) -> str:
+        return missing_steps.explain_agent(task.vault, members.names, name, departing_ids, successors, rows)
+
+    result = _conclude(task, results, has_departing_agent, explain_missing)
     return add_warnings(result, warnings)
 
 
@@ -91,66 +109,78 @@ def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
     name = task.params["group"] or ""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
-    recipients, warnings = stored_shares.read_recipients(options, groups, None)
-    wanted = next((group for group in groups if group.name == name), None)
-    if wanted is None:
-        nearest = suggest(name, [group.name for group in groups])
-        raise OptionError(
-            f"recovery_groups: there is no group {name!r}{nearest}; it must list the new agents and threshold"
-        )
+    kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
+    desired = _get_group(groups, name)
     members = Members(task.vault)
     members.require_group("group", name)
-    reshared = Reshared(task.vault, wanted)
+
+    resharing = Reshared(task.vault, desired)
     change = Change(
-        is_concerned=reshared.is_concerned,
-        replace=reshared.replace,
-        key_detail=f"group {name}: {wanted.threshold} of {len(wanted.agents)} agents",
+        is_concerned=resharing.is_concerned,
+        replace=resharing.replace,
+        key_detail=f"group {name}: {desired.threshold} of {len(desired.agents)} agents",
         detail=f"the group {name} has different agents or a different threshold",
     )
     results: list[protocol.Row] = []
-    for sound, present in current_revisions.walk_present(task.vault):
-        reshared.add_signers(revision for series in sound.values() for revision in series)
-        results += _complete(task, sound, present, change, recipients)
-    return add_warnings(_conclude_group(task, results, make_new_group(wanted), members.names), warnings)
+    for valid, in_use in current_revisions.walk_present(task.vault):
+        resharing.add_signers(chain.from_iterable(valid.values()))
+        results += _complete(task, valid, in_use, change, kem_recipients)
+
+    result = _conclude_group(task, results, make_new_group(desired), members.names)
+    return add_warnings(result, warnings)
+
+
+def _get_group(groups: Sequence[RecoveryGroup], name: str) -> RecoveryGroup:
+    """Return the recovery group with this name, or raise OptionError with the nearest match."""
+    for group in groups:
+        if group.name == name:
+            return group
+    nearest = suggest(name, [group.name for group in groups])
+    raise OptionError(
+        f"recovery_groups: there is no group {name!r}{nearest}; it must list the new agents and threshold"
+    )
 
 
 def _conclude_group(
-    task: ControllerTask[protocol.Options], results: list[protocol.Row], new: NewGroup, names: Mapping[str, str]
+    task: ControllerTask[protocol.Options], results: list[protocol.Row], new_group: NewGroup, names: Mapping[str, str]
 ) -> TaskResult:
-    result = _conclude(
-        task,
-        results,
-        lambda group: successions.is_concerned(group, "", new),
-        lambda missing: missing_steps.explain_group(task.vault, names, new.name, new.agent_id, missing),
-    )
-    if result.get("failed") and task.check_mode and not missing_steps.read_about(task.vault, names, new.agent_id):
+
+    def is_old_group(group: RecordedGroup) -> bool:
+        return successions.is_concerned(group, "", new_group)
+
+    def explain_missing(rows: list[protocol.Row]) -> str:
+        return missing_steps.explain_group(task.vault, names, new_group.name, new_group.agent_id, rows)
+
+    result = _conclude(task, results, is_old_group, explain_missing)
+    if result.get("failed") and task.check_mode and not missing_steps.read_about(task.vault, names, new_group.agent_id):
         # This is the first step of resharing: the administrator asks for the group ID.
         result = {"changed": False, "results": results, "summary": [], "warnings": [result["msg"]]}
-    return {**result, "group_id": new.agent_id}
+    return {**result, "group_id": new_group.agent_id}
 
 
 def _complete(
     task: ControllerTask[protocol.Options],
-    sound: Sound,
-    present: Sound,
+    valid: Sound,
+    in_use: Sound,
     change: Change,
-    recipients: Mapping[str, KemRecipient],
+    kem_recipients: Mapping[str, KemRecipient],
 ) -> list[protocol.Row]:
-    rows, new, objects = new_revisions.plan(sound, present, change)
-    if new and not task.check_mode:
-        keys = [(revision.key_id, f"record {revision.number}: {change.key_detail}") for revision in new]
+    rows, revisions, shares = new_revisions.plan(valid, in_use, change)
+    if revisions and not task.check_mode:
+        keys = [(revision.key_id, f"record {revision.number}: {change.key_detail}") for revision in revisions]
         task.log.write("hand_over", "success", keys, change.detail, new_keys=True)
-        task.vault.create(stored_shares.add_layers(objects, recipients))
-        _add(task.vault, new)
+        task.vault.create(stored_shares.add_layers(shares, kem_recipients))
+        _add(task.vault, revisions)
     return rows
 
 
-def _add(vault: Vault, new: Iterable[Record]) -> None:
+def _add(vault: Vault, revisions: Iterable[Record]) -> None:
     """Add the revisions, a batch for the first of each key, for the second, and so on."""
-    waiting = list(new)
-    while waiting:
-        batch = {revision.key_id: revision for revision in reversed(waiting)}
-        waiting = [revision for revision in waiting if batch[revision.key_id] is not revision]
+    remaining = list(revisions)
+    while remaining:
+        # The reversal lets each key's first remaining revision overwrite its later ones.
+        batch = {revision.key_id: revision for revision in reversed(remaining)}
+        remaining = [revision for revision in remaining if batch[revision.key_id] is not revision]
         records.add_many(vault, list(batch.values()))
 
 
@@ -167,36 +197,55 @@ def _conclude(
         explain: who must do what for these rows.
     """
     survey = read_survey(task.vault, task.params["recovery_groups"] or []) if rows else Survey()
-    skipped = [row for row in rows if row["state"] == "missing"]
-    written_off = {row["key_id"]: "written off" for row in skipped if survey.keys[row["key_id"]].is_written_off}
-    skipped = [row for row in skipped if row["key_id"] not in written_off]
-    missing = [row for row in skipped if not _is_archived_again(survey, row, is_old)]
-    undone = {row["key_id"]: _describe(survey, row) for row in missing}
-    result = key_summary.conclude(rows, "completed", undone, explain(missing) if missing else "", task.check_mode)
-    again = {row["key_id"]: "already archived to today's agents" for row in skipped if row["key_id"] not in undone}
-    # With several changes at once, a key may need the other completions as well.
-    blocked = {
-        row["key_id"]: _describe(survey, row)
-        for row in rows
-        if row["changed"] and not task.check_mode and not survey.keys[row["key_id"]].is_recoverable
-    }
-    summary = [*result["summary"], *key_summary.list_keys(again), *key_summary.list_keys(written_off)]
-    return {**result, "summary": summary, "warnings": key_summary.list_keys(blocked)}
+    written_off = {}
+    archived_again = {}
+    missing = []
+    for row in rows:
+        if row["state"] != "missing":
+            continue
+        if survey.keys[row["key_id"]].is_written_off:
+            written_off[row["key_id"]] = "written off"
+        elif _is_archived_again(survey, row, is_old):
+            archived_again[row["key_id"]] = "already archived to today's agents"
+        else:
+            missing.append(row)
+
+    unfinished = {}
+    for row in missing:
+        unfinished[row["key_id"]] = _describe(survey, row)
+        archived_again.pop(row["key_id"], None)  # a key can have several revisions, and thus several rows
+    remedy = explain(missing) if missing else ""
+    result = key_summary.conclude(rows, "completed", unfinished, remedy, task.check_mode)
+
+    # With several changes at once, a key may be recoverable only after the other ones are completed too.
+    unrecoverable = {}
+    for row in rows:
+        if row["changed"] and not task.check_mode and not survey.keys[row["key_id"]].is_recoverable:
+            unrecoverable[row["key_id"]] = _describe(survey, row)
+
+    summary = result["summary"] + key_summary.list_keys(archived_again) + key_summary.list_keys(written_off)
+    return {**result, "summary": summary, "warnings": key_summary.list_keys(unrecoverable)}
 
 
 def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[RecordedGroup], bool]) -> bool:
     key = replace(survey.keys[row["key_id"]].key, freeze=None)  # a freeze does not change who holds the shares
-    served = {
-        route.group.name
-        for route in assessment.assess(key, survey.roster).routes
-        if len(route.holders) == len(route.group.agents) and not is_old(route.group)
-    }
-    groups = (group for revision in key.revisions if revision.number == row["record"] for group in revision.groups)
-    return all(group.name in served for group in groups if is_old(group))
+    complete_groups = set()
+    for route in assessment.assess(key, survey.roster).routes:
+        if len(route.holders) == len(route.group.agents) and not is_old(route.group):
+            complete_groups.add(route.group.name)
+
+    for revision in key.revisions:
+        if revision.number != row["record"]:
+            continue
+        for group in revision.groups:
+            if is_old(group) and group.name not in complete_groups:
+                return False
+    return True
 
 
 def _describe(survey: Survey, row: protocol.Row) -> str:
-    found = survey.keys[row["key_id"]]
-    if found.is_recoverable:
+    status = survey.keys[row["key_id"]]
+    if status.is_recoverable:
         return f"owner {row['key_owner']}, recoverable"
-    return f"owner {row['key_owner']}, NOT recoverable: {explanations.explain_obstacle(found, survey.roster).text}"
+    obstacle = explanations.explain_obstacle(status, survey.roster)
+    return f"owner {row['key_owner']}, NOT recoverable: {obstacle.text}"

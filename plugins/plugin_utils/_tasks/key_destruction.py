@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RequestExpired
@@ -54,22 +54,37 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError(
             f"decision_id: the purpose of this decision is {decision.purpose}, but the option purpose is {purpose}"
         )
-    known_heads.require_current(task.vault, read_expected_heads(task.params))  # it may lack a later hold
+    # A vault that was rolled back may lack a later hold.
+    known_heads.require_current(task.vault, read_expected_heads(task.params))
     pages = _choose_targets(task.vault, decision_id, decision)
+
     path = task.params["certificate"]
-    signing_key = _prepare_certificate(task.params) if path and purpose == "destroy" else None
-    with contextlib.nullcontext() if task.check_mode else task.vault.destroying():
+    signing_key = None
+    if path and purpose == "destroy":
+        signing_key = _prepare_certificate(task.params)
+
+    erasure = contextlib.nullcontext() if task.check_mode else task.vault.destroying()
+    with erasure:
         if purpose in SHARE_PURPOSES:
             result = _destroy_old_shares(task, decision_id, decision)
         else:
-            rows = [row for page in pages for row in _destroy(task, decision_id, page, decision)]
-            result = _describe(task, [*rows, *_list_expired(task.vault, decision, rows)])
+            rows: list[protocol.Row] = []
+            for page in pages:
+                rows += _destroy(task, decision_id, page, decision)
+            rows += _list_expired(task.vault, decision, rows)
+            result = _describe(task, rows)
+
     if path and signing_key and not task.check_mode:
-        made = destruction_certificate.make(task.vault, path, decision_id, decision.reason, result["results"])
-        if made:
-            safe_files.replace_all([safe_files.NewFile(path, made.sign(signing_key), mode=0o644)])
-    would = "would be " if task.check_mode else ""
-    states = {row["key_id"]: (would if row["changed"] else "") + row["state"] for row in result["results"]}
+        certificate = destruction_certificate.make(task.vault, path, decision_id, decision.reason, result["results"])
+        if certificate:
+            safe_files.replace_all([safe_files.NewFile(path, certificate.sign(signing_key), mode=0o644)])
+
+    states = {}
+    for row in result["results"]:
+        if row["changed"] and task.check_mode:
+            states[row["key_id"]] = "would be " + row["state"]
+        else:
+            states[row["key_id"]] = row["state"]
     return {**result, "summary": key_summary.summarize(task.vault, states)}
 
 
@@ -109,89 +124,122 @@ def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[
     try:
         decision_statement.require_open(decision)
     except RequestExpired:
-        marks = destroyed_archives.read_marks(vault, (target.key_id for page in pages for target in page))
-        pages = [[target for target in page if marks.get(target.key_id) == decision_id] for page in pages]
-        if decision.purpose != "destroy" or not any(pages):
+        key_ids = []
+        for page in pages:
+            key_ids += [target.key_id for target in page]
+        decision_by_key = destroyed_archives.read_marks(vault, key_ids)
+
+        started_pages = []
+        for page in pages:
+            started_pages.append([target for target in page if decision_by_key.get(target.key_id) == decision_id])
+        if decision.purpose != "destroy" or not any(started_pages):
             raise
+        return started_pages
     return pages
 
 
 def _list_expired(vault: Vault, decision: Decision, rows: Sequence[protocol.Row]) -> list[protocol.Row]:
     """Rows for the targets that ``_choose_targets`` has left out."""
-    done = {row["key_id"] for row in rows}
-    return [
-        {"key_id": target.key_id, "key_owner": target.key_owner, "changed": False, "state": "expired", "missing": ""}
-        for page in decisions.read_targets(vault, decision)
-        for target in page
-        if target.key_id not in done
-    ]
+    processed = {row["key_id"] for row in rows}
+    expired = []
+    for page in decisions.read_targets(vault, decision):
+        for target in page:
+            if target.key_id not in processed:
+                expired.append(_build_row(target, "expired"))
+    return expired
+
+
+def _build_row(target: Target, state: str, changed: bool = False, missing: str = "") -> protocol.Row:
+    """Return the result row for one key of a decision; ``missing`` describes the approvals that are still needed."""
+    return protocol.Row(key_id=target.key_id, key_owner=target.key_owner, changed=changed, state=state, missing=missing)
 
 
 def _describe(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
-    kept = [f"{row['key_id'][:16]}... ({row['state']})" for row in results if row["state"] not in ("destroyed", "gone")]
-    warnings = [f"{len(kept)} keys were not destroyed: {', '.join(kept[:20])}"] if kept else []
-    missing = dict.fromkeys(row["missing"] for row in results if row["missing"])
-    warnings += [f"the decision needs the approval of {agents}" for agents in list(missing)[:5]]
-    listed = task.vault.list("deposits/", limit=100) if results else []
-    copies = [path for path in listed if not path.startswith("deposits/log/")]
-    if copies:
-        warnings.append("escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)")
+    kept = []
+    for row in results:
+        if row["state"] not in ("destroyed", "gone"):
+            kept.append(f"{row['key_id'][:16]}... ({row['state']})")
+    warnings = []
+    if kept:
+        warnings.append(f"{len(kept)} keys were not destroyed: {', '.join(kept[:20])}")
+
+    missing_approvals = list(dict.fromkeys(row["missing"] for row in results if row["missing"]))
+    for agents in missing_approvals[:5]:
+        warnings.append(f"the decision needs the approval of {agents}")
+
+    if results:
+        deposit_paths = task.vault.list("deposits/", limit=100)
+        if any(not path.startswith("deposits/log/") for path in deposit_paths):
+            warnings.append("escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)")
     return {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
 
 
 def _destroy(
     task: ControllerTask[protocol.Options], decision_id: str, page: list[Target], decision: Decision
 ) -> list[protocol.Row]:
-    present = current_revisions.read_present(task.vault, [target.key_id for target in page])
-    poll = decisions.read_poll(task.vault, decision_id, decision, present)
-    states = {target.key_id: _judge(target, present[target.key_id], poll) for target in page}
-    condemned = [target for target in page if states[target.key_id] == "destroyed"]
-    held = _find_held(task, condemned)
-    if not task.check_mode and condemned:
-        destroyed_archives.mark(task.vault, [each.key_id for each in condemned if each.key_id not in held], decision_id)
-        held = _find_held(task, condemned)  # again: a hold may have come before the mark was there
-    states.update(dict.fromkeys(held, "held"))
-    walked = records.walk(task.vault, [target.key_id for target in condemned if target.key_id not in held])
-    parts = {
-        path: key_id
-        for key_id, series in walked.items()
-        for revision in series
-        if isinstance(revision, Record)
-        for path in stored_shares.list_names(records.parts_of(revision))
-    }
-    existing = task.vault.exists(parts)
-    changed = {parts[path] for path in existing}
+    in_use = current_revisions.read_present(task.vault, [target.key_id for target in page])
+    poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
+    states = {target.key_id: _judge(target, in_use[target.key_id], poll) for target in page}  # 1
+    approved = [target for target in page if states[target.key_id] == "destroyed"]
+
+    held = _find_held(task, approved)
+    if not task.check_mode and approved:  # 2
+        keys_to_mark = [target.key_id for target in approved if target.key_id not in held]
+        destroyed_archives.mark(task.vault, keys_to_mark, decision_id)
+        held = _find_held(task, approved)  # check again, because a hold may have been added before the mark existed
+    for key_id in held:
+        states[key_id] = "held"
+
+    keys_to_destroy = [target.key_id for target in approved if target.key_id not in held]
+    revisions_by_key = records.walk(task.vault, keys_to_destroy)
+    key_id_by_path = _list_object_paths(revisions_by_key)
+    existing = task.vault.exists(key_id_by_path)
+    changed = {key_id_by_path[path] for path in existing}
     if existing and not task.check_mode:
         keys = [(key_id, "sealed keys and shares") for key_id in sorted(changed)]
         task.log.write("destroy", "success", keys, f"decision {decision_id}: {decision.reason}")
-        # Sealed keys go first: without them a key counts as destroyed, also when this run ends here.
-        for folder in ("sealed/", "shares/", "layered/"):
-            task.vault.destroy([path for path in existing if path.startswith(folder)])
-    return [
-        {
-            "key_id": target.key_id,
-            "key_owner": target.key_owner,
-            "changed": target.key_id in changed,
-            "state": "gone" if target.key_id in walked and target.key_id not in changed else states[target.key_id],
-            "missing": decisions.describe_missing(poll, present[target.key_id])
-            if states[target.key_id] == "not approved"
-            else "",
-        }
-        for target in page
-    ]
+        # Sealed keys are destroyed first: without them a key counts as destroyed, even if this run is interrupted.
+        for prefix in ("sealed/", "shares/", "layered/"):
+            task.vault.destroy([path for path in existing if path.startswith(prefix)])
+
+    rows = []
+    for target in page:
+        state = states[target.key_id]
+        missing = ""
+        if state == "not approved":
+            missing = decisions.describe_missing(poll, in_use[target.key_id])
+        if target.key_id in revisions_by_key and target.key_id not in changed:
+            state = "gone"
+        rows.append(_build_row(target, state, target.key_id in changed, missing))
+    return rows
+
+
+def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict[str, str]:
+    """Map every vault path that a sealed key or share of these keys can have to its key ID. Skip invalid revisions."""
+    key_id_by_path = {}
+    for key_id, revisions in revisions_by_key.items():
+        for revision in revisions:
+            if not isinstance(revision, Record):
+                continue
+            for path in stored_shares.list_names(records.parts_of(revision)):
+                key_id_by_path[path] = key_id
+    return key_id_by_path
 
 
 def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]) -> set[str]:
     """Those with a hold, and those that had any since the agents were asked."""
     key_ids = [target.key_id for target in targets]
-    series = decisions.read_holds(task.vault, key_ids)
-    return {target.key_id for target in targets if len(series[target.key_id]) != target.holds} | set(
-        decisions.find_held(task.vault, key_ids)
-    )
+    hold_histories = decisions.read_holds(task.vault, key_ids)
+    held = {target.key_id for target in targets if len(hold_histories[target.key_id]) != target.holds}
+    held.update(decisions.find_held(task.vault, key_ids))
+    return held
 
 
-def _judge(target: Target, present: list[Record], poll: Poll) -> str:
-    # A restored backup may have fewer sealed keys than the agents have decided to destroy.
-    if not {revision.sealed_key for revision in present} <= set(target.sealed_keys):
+def _judge(target: Target, in_use: list[Record], poll: Poll) -> str:
+    # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
+    sealed_keys = {revision.sealed_key for revision in in_use}
+    if not sealed_keys <= set(target.sealed_keys):
         return "archived anew"
-    return "destroyed" if decisions.is_decided(poll, present) else "not approved"
+    if not decisions.is_decided(poll, in_use):
+        return "not approved"
+    return "destroyed"

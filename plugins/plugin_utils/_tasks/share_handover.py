@@ -35,65 +35,80 @@ _REMEDY = "Correct that and run hand_over again. If a share is lost, the other a
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Hand all shares of an agent to its successor."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded("hand_over", []):
         task.require_own_machine("share_handover")
-        return add_warnings(_hand_over(task, read_successor(task.params["successor"])), remarks)
+        successor = read_successor(task.params["successor"])
+        result = _hand_over(task, successor)
+        return add_warnings(result, warnings)
 
 
 def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     Members(task.vault).require_own(task.params["agent"], own_id)
-    before = {
-        share.place
-        for *dummy, handover in handovers.walk_handovers(task.vault, paths.handover, successor.agent_id, own_id)
-        if (handover.agent_id, handover.successor) == (own_id, successor)
-        for share in handover.shares
-    }
+    already_sent = handovers.find_sent_groups(
+        task.vault, paths.handover, to_id=successor.agent_id, signer_id=own_id, replaced_id=own_id, successor=successor
+    )
+
     results: list[protocol.Row] = []
-    undone: dict[str, str] = {}
-    seen = 0
-    last = time.monotonic()
-    for dummy2, present in current_revisions.walk_present(task.vault):
-        missing = {
-            key_id: wanted
-            for key_id, revisions in present.items()
-            if (wanted := [revision for revision in revisions if _is_missing(revision, own_id, before)])
-        }
-        if missing:
-            results += _hand_over_some(task, own_id, successor, missing)
-            undone.update(dict.fromkeys(missing, "its record has a different signing key for this agent"))
-        seen += len(present)
-        if time.monotonic() > last + _PAUSE:
-            last = time.monotonic()
-            task.show(f"share_handover: {seen} keys so far")
-    handed = {key_id for key_id, *dummy in before} | {row["key_id"] for row in results}
-    undone = {key_id: text for key_id, text in undone.items() if key_id not in handed}
-    undone.update({row["key_id"]: text for row in results for text in row["problems"]})
-    result = key_summary.conclude(results, "handed over", undone, _REMEDY, task.check_mode)
+    attempted_key_ids: set[str] = set()
+    key_count = 0
+    last_report = time.monotonic()
+    for _valid, in_use in current_revisions.walk_present(task.vault):
+        pending: Sound = {}
+        for key_id, revisions in in_use.items():
+            for revision in revisions:
+                if _is_missing(revision, own_id, already_sent):
+                    pending.setdefault(key_id, []).append(revision)
+        if pending:
+            results += _hand_over_some(task, own_id, successor, pending)
+            attempted_key_ids.update(pending)
+
+        key_count += len(in_use)
+        if time.monotonic() > last_report + _PAUSE:
+            last_report = time.monotonic()
+            task.show(f"share_handover: {key_count} keys so far")
+
+    problems = _collect_problems(attempted_key_ids, already_sent, results)
+    result = key_summary.conclude(results, "handed over", problems, _REMEDY, task.check_mode)
     return {**result, "successor": successor.name, "successor_id": successor.agent_id}
 
 
-def _is_missing(revision: Record, own_id: str, before: set[Place]) -> bool:
+def _collect_problems(
+    attempted_key_ids: set[str], already_sent: set[Place], rows: list[protocol.Row]
+) -> dict[str, str]:
+    """Return, by key ID, why a share of the key could not be handed over."""
+    sent_key_ids = {key_id for key_id, _number, _group_name in already_sent}
+    reported_key_ids = {row["key_id"] for row in rows}
+
+    problems = {}
+    for key_id in attempted_key_ids - sent_key_ids - reported_key_ids:
+        problems[key_id] = "its record has a different signing key for this agent"
+    for row in rows:
+        if row["problems"]:
+            problems[row["key_id"]] = row["problems"][-1]
+    return problems
+
+
+def _is_missing(revision: Record, own_id: str, already_sent: set[Place]) -> bool:
     """Whether the successor has not got every share that the agent has of this revision."""
-    return any(
-        agent.agent_id == own_id and (revision.key_id, revision.number, group.name) not in before
-        for group in revision.groups
-        for agent in group.agents
-    )
+    for group in revision.groups:
+        for agent in group.agents:
+            if agent.agent_id == own_id and (revision.key_id, revision.number, group.name) not in already_sent:
+                return True
+    return False
 
 
 def _hand_over_some(
-    task: ControllerTask[protocol.Options], own_id: str, successor: Successor, missing: Sound
+    task: ControllerTask[protocol.Options], own_id: str, successor: Successor, revisions: Sound
 ) -> list[protocol.Row]:
-    request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, missing, own_id))
+    request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, revisions, own_id))
     reply = task.call(protocol.HAND_OVER, request)
     if reply.relay["handovers"] and not task.check_mode:
-        keys = [
-            (row["key_id"], f"record {row['record']}: {task.params['agent']} to {successor.name}")
-            for row in reply.results
-            if row["changed"]
-        ]
+        keys = []
+        for row in reply.results:
+            if row["changed"]:
+                keys.append((row["key_id"], f"record {row['record']}: {task.params['agent']} to {successor.name}"))
         # The event comes first, as with an approval.
         task.log.write("hand_over", "success", keys, f"successor {successor.name} ({successor.agent_id[:16]})")
         envelopes = [canonical.decode(text) for text in reply.relay["handovers"]]

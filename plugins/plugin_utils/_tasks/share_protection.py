@@ -1,6 +1,3 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
 """Put the post-quantum layer around shares that are in the vault without it: on the controller alone.
 
 1. Every record names its agents' shares. Those of agents with a ``post_quantum_certificate`` are wanted with the layer.
@@ -22,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 
@@ -44,49 +41,58 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         )
     if not task.check_mode:
         event_log.require_open(task.vault)
+
     coverage = layer_coverage.Coverage(task.vault)
-    names = {agent.agent_id: agent.name for group in groups for agent in group.agents}
     added: Counter[str] = Counter()
-    keys = 0
-    lying_open = 0
-    for sound, dummy in current_revisions.walk_present(task.vault):
-        added.update(_add_missing(task, sound, recipients))
-        lying_open += len(coverage.find_open(sound))
-        if (keys + len(sound)) // _SHOWN > keys // _SHOWN:
-            task.show(f"share_protection: {keys + len(sound)} keys so far, {added.total()} layers added")
-        keys += len(sound)
+    key_count = 0
+    unprotected_count = 0
+    for valid, _in_use in current_revisions.walk_present(task.vault):
+        added += _add_missing(task, valid, recipients)
+        unprotected_count += len(coverage.find_open(valid))
+        previous_count = key_count
+        key_count += len(valid)
+        if key_count // _SHOWN > previous_count // _SHOWN:
+            task.show(f"share_protection: {key_count} keys so far, {added.total()} layers added")
+
     if added and not task.check_mode:
         detail = f"{added.total()} shares have got their post-quantum layer"
         task.log.write("protect", "success", detail=detail)
-    if without := sorted(name for agent_id, name in names.items() if agent_id not in recipients):
-        warnings = [f"no layer for {', '.join(without)}: recovery_groups has no post_quantum_certificate for them"]
-    agents = [protocol.Row(name=names[agent_id], agent_id=agent_id, added=added[agent_id]) for agent_id in recipients]
+
+    names = {}
+    for group in groups:
+        for agent in group.agents:
+            names[agent.agent_id] = agent.name
+    skipped = sorted(name for agent_id, name in names.items() if agent_id not in recipients)
+    if skipped:
+        warnings = [f"no layer for {', '.join(skipped)}: recovery_groups has no post_quantum_certificate for them"]
+
+    rows = [protocol.Row(name=names[agent_id], agent_id=agent_id, added=added[agent_id]) for agent_id in recipients]
     return {
         "changed": bool(added),
-        "results": agents,
-        "key_count": keys,
-        "unprotected": lying_open,
+        "results": rows,
+        "key_count": key_count,
+        "unprotected": unprotected_count,
         "warnings": warnings,
     }
 
 
 def _add_missing(
-    task: ControllerTask[protocol.Options], sound: Sound, recipients: Mapping[str, KemRecipient]
+    task: ControllerTask[protocol.Options], valid: Sound, recipients: Mapping[str, KemRecipient]
 ) -> Counter[str]:
     """Add the layers that shares of these keys lack; returns how many each agent has got."""
-    wanted = {
-        paths.share(agent.agent_id, agent.share)
-        for revisions in sound.values()
-        for revision in revisions
-        for group in revision.groups
-        for agent in group.agents
-        if agent.agent_id in recipients
-    }
-    plain = {
-        path: content
-        for path, content in task.vault.read(stored_shares.find_without_layer(task.vault, wanted)).items()
-        if path.endswith(f"/{canonical.hash_bytes(content)}")  # another object under this name is no share
-    }
+    share_paths = set()
+    for revisions in valid.values():
+        for agent in list_agents(revisions):
+            if agent.agent_id in recipients:
+                share_paths.add(paths.share(agent.agent_id, agent.share))
+
+    unlayered_paths = stored_shares.find_without_layer(task.vault, share_paths)
+    shares = {}
+    for path, content in task.vault.read(unlayered_paths).items():
+        # An object whose digest does not match its name is not the share.
+        if path.endswith(f"/{canonical.hash_bytes(content)}"):
+            shares[path] = content
+
     if not task.check_mode:
-        task.vault.create(stored_shares.add_layers(plain, recipients))
-    return Counter(path.split("/")[1] for path in plain)
+        task.vault.create(stored_shares.add_layers(shares, recipients))
+    return Counter(path.split("/")[1] for path in shares)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options, successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
@@ -28,10 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Release this agent's shares to the recipient, or work out the others' as the recipient."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded(_name_action(task), []):
         task.require_own_machine("share_repair")
-        return add_warnings(_repair(task), remarks)
+        result = _repair(task)
+        return add_warnings(result, warnings)
 
 
 def _name_action(task: ControllerTask[protocol.Options]) -> str:
@@ -40,44 +41,72 @@ def _name_action(task: ControllerTask[protocol.Options]) -> str:
 
 def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     params = task.params
-    successor, dummy = change_options.read(params)
-    pairs = _make_pairs(task, successor)
+    successor, _kem_certificates = change_options.read(params)
+    replacements = _make_pairs(task, successor)
+    old_group_id = cast(protocol.LetterOptions, params).get("old_group_id")  # set only by keyops-agent
+
     results: list[protocol.Row] = []
     is_pending = False
-    old_id = cast(protocol.LetterOptions, params).get("old_group_id")  # from a letter
-    for dummy2, present in current_revisions.walk_present(task.vault):
-        if old_id:
-            present = {key_id: _select(revisions, old_id) for key_id, revisions in present.items()}
-        for pair in pairs:
-            is_pending = is_pending or pair.is_pending(present)
-            pair.add_agents(present)
-            if wanted := pair.find_wanted(present):
-                results += _repair_some(task, wanted, pair)
-    ids = {pair.recipient_id for pair in pairs if pair.groups}
-    if is_pending and not ids:
+    for _valid, in_use in current_revisions.walk_present(task.vault):
+        if old_group_id:
+            in_use = {key_id: _select(revisions, old_group_id) for key_id, revisions in in_use.items()}
+        for replacement in replacements:
+            if not is_pending:
+                is_pending = replacement.is_pending(in_use)
+            replacement.add_agents(in_use)
+            unprocessed = replacement.find_wanted(in_use)
+            if unprocessed:
+                results += _repair_some(task, unprocessed, replacement)
+
+    recipient_ids = {replacement.recipient_id for replacement in replacements if replacement.groups}
+    if is_pending and not recipient_ids:
         raise AgentUnknown(
             f"no group that still needs this change has both {params['agent']!r} and the recipient "
             f"{params['recipient']!r}; the playbook status lists the agents of each key"
         )
-    undone = {row["key_id"]: row["problem"] for row in results if row["problem"]}
-    remedy = f"Another agent of the group must run {_name_action(task)} instead"
-    if awaited := sorted(set().union(*(pair.awaited for pair in pairs))):
-        remedy = f"{' or '.join(awaited)} must run {_name_action(task)} first; then {params['agent']} runs it again"
-    verb = "handed over" if any(pair.own_id == pair.recipient_id for pair in pairs) else "released"
-    groups = sorted(set().union(*(pair.groups for pair in pairs)))
+
+    problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
+    is_recipient = any(replacement.own_id == replacement.recipient_id for replacement in replacements)
+    verb = "handed over" if is_recipient else "released"
+    result = key_summary.conclude(results, verb, problems, _describe_remedy(task, replacements), task.check_mode)
     return {
-        **key_summary.conclude(results, verb, undone, remedy, task.check_mode),
+        **result,
         "successor": successor.name,
         "successor_id": successor.agent_id,
-        "recipient_ids": sorted(ids),
-        "groups": [
-            protocol.GroupRow(name=name, threshold=threshold, agents=list(agents)) for name, threshold, agents in groups
-        ],
+        "recipient_ids": sorted(recipient_ids),
+        "groups": _build_group_rows(replacements),
     }
 
 
+def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[_Pair]) -> str:
+    """Return a message about which agents must act if some shares could not be released or computed."""
+    awaited: set[str] = set()
+    for replacement in replacements:
+        awaited |= replacement.awaited
+    if not awaited:
+        return f"Another agent of the group must run {_name_action(task)} instead"
+    names = " or ".join(sorted(awaited))
+    return f"{names} must run {_name_action(task)} first; then {task.params['agent']} runs it again"
+
+
+def _build_group_rows(replacements: list[_Pair]) -> list[protocol.GroupRow]:
+    """Return the name, threshold and agents of each recovery group that is to change, for the task's result."""
+    groups: set[tuple[str, int, tuple[str, ...]]] = set()
+    for replacement in replacements:
+        groups |= replacement.groups
+
+    rows = []
+    for name, threshold, agent_names in sorted(groups):
+        rows.append(protocol.GroupRow(name=name, threshold=threshold, agents=list(agent_names)))
+    return rows
+
+
 def _select(revisions: list[record.Record], group_id: str) -> list[record.Record]:
-    return [item for item in revisions if group_id in map(successions.identify_group, item.groups)]
+    selected = []
+    for revision in revisions:
+        if any(successions.identify_group(group) == group_id for group in revision.groups):
+            selected.append(revision)
+    return selected
 
 
 def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Pair]:
@@ -90,12 +119,19 @@ def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | N
         lost_ids = members.resolve("lost", task.params["lost"] or "") - {successor.agent_id}
     if not lost_ids:
         raise OptionError("successor: has the keys of the lost agent; use the agent.yml from the new enrolment")
+
     recipient_ids = members.resolve("recipient", task.params["recipient"]) - lost_ids
     if not recipient_ids:
         raise OptionError("recipient: is the lost agent; choose an agent who still has their keys")
+
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     members.require_own(task.params["agent"], own_id)
-    return [_Pair(task.vault, successor, own_id, lost, to) for lost in sorted(lost_ids) for to in sorted(recipient_ids)]
+
+    replacements = []
+    for lost_id in sorted(lost_ids):
+        for recipient_id in sorted(recipient_ids):
+            replacements.append(_Pair(task.vault, successor, own_id, lost_id, recipient_id))
+    return replacements
 
 
 class _Pair:
@@ -108,7 +144,6 @@ class _Pair:
     def __init__(
         self, vault: Vault, successor: Successor | NewGroup, own_id: str, lost_id: str, recipient_id: str
     ) -> None:
-        # Shares go to one agent after the other. Who has got them from this one last has them when all have.
         self.last_id = successor.prover_id if isinstance(successor, NewGroup) else successor.agent_id
         if self.last_id == recipient_id:
             raise OptionError(
@@ -121,89 +156,95 @@ class _Pair:
         self.own_id = own_id
         self.awaited: set[str] = set()
         self._released = HandedOver(vault, paths.replacement, recipient_id)
-        path_of, to_id = (paths.handover, self.last_id) if own_id == recipient_id else (paths.replacement, recipient_id)
-        self._done = {
-            share.place
-            for *dummy, handover in handovers.walk_handovers(vault, path_of, to_id, own_id)
-            if (handover.agent_id, handover.successor) == (lost_id, successor)
-            for share in handover.shares
-        }
+        if own_id == recipient_id:
+            self._done = handovers.find_sent_groups(vault, paths.handover, self.last_id, own_id, lost_id, successor)
+        else:
+            self._done = handovers.find_sent_groups(vault, paths.replacement, recipient_id, own_id, lost_id, successor)
 
-    def is_pending(self, present: Sound) -> bool:
+    def is_pending(self, in_use: Sound) -> bool:
         """Whether any of these revisions still needs the change."""
-        groups = handovers.list_groups(present)
-        return any(successions.is_concerned(group, self.lost_id, self.successor) for dummy, group in groups)
+        for _group_ref, group in handovers.list_groups(in_use):
+            if successions.is_concerned(group, self.lost_id, self.successor):
+                return True
+        return False
 
-    def note_awaited(self, wanted: Sound, rows: list[protocol.Row]) -> None:
+    def note_awaited(self, revisions: Sound, rows: list[protocol.Row]) -> None:
         """Note who has not released a share that the recipient lacks."""
-        groups = dict(handovers.list_groups(wanted))
+        if self.own_id != self.recipient_id:
+            return
+        groups = dict(handovers.list_groups(revisions))
         for row in rows:
-            if row["problem"] and self.own_id == self.recipient_id:
-                place = (row["key_id"], row["record"], row["group"])
-                settled = {self.own_id, self.lost_id, *self._released.read([place])}
-                self.awaited.update(agent.name for agent in groups[place].agents if agent.agent_id not in settled)
+            if not row["problem"]:
+                continue
+            group_ref = (row["key_id"], row["record"], row["group"])
+            releases = self._released.read([group_ref])
+            for agent in groups[group_ref].agents:
+                if agent.agent_id not in releases and agent.agent_id not in (self.own_id, self.lost_id):
+                    self.awaited.add(agent.name)
 
-    def add_agents(self, present: Sound) -> None:
+    def add_agents(self, in_use: Sound) -> None:
         """As the recipient, read what the agents of these revisions have released."""
-        if self.recipient_id == self.own_id:
-            colleagues = {
-                agent.agent_id
-                for series in present.values()
-                for revision in series
-                for group in self._list_groups(revision)
-                for agent in group.agents
-            }
-            self._released.add_signers(colleagues - {self.lost_id, self.recipient_id})
+        if self.recipient_id != self.own_id:
+            return
+        member_ids: set[str] = set()
+        for revisions in in_use.values():
+            for revision in revisions:
+                for group in self._list_groups(revision):
+                    member_ids.update(agent.agent_id for agent in group.agents)
+        self._released.add_signers(member_ids - {self.lost_id, self.recipient_id})
 
-    def find_wanted(self, present: Sound) -> Sound:
+    def find_wanted(self, in_use: Sound) -> Sound:
         """The revisions of which this agent has not done its part."""
-        wanted = {key_id: [item for item in series if self._is_wanted(item)] for key_id, series in present.items()}
-        return {key_id: series for key_id, series in wanted.items() if series}
-
-    def _is_wanted(self, revision: record.Record) -> bool:
-        groups = self._list_groups(revision)
-        self.groups.update(
-            (group.name, group.threshold, tuple(sorted(agent.name for agent in group.agents))) for group in groups
-        )
-        return any((revision.key_id, revision.number, group.name) not in self._done for group in groups)
+        unprocessed: Sound = {}
+        for key_id, revisions in in_use.items():
+            for revision in revisions:
+                groups = self._list_groups(revision)
+                for group in groups:
+                    agent_names = tuple(sorted(agent.name for agent in group.agents))
+                    self.groups.add((group.name, group.threshold, agent_names))
+                if any((revision.key_id, revision.number, group.name) not in self._done for group in groups):
+                    unprocessed.setdefault(key_id, []).append(revision)
+        return unprocessed
 
     def _list_groups(self, revision: record.Record) -> list[RecordedGroup]:
         """Those that change, and have this agent and the recipient."""
-        return [
-            group
-            for group in revision.groups
-            if successions.is_concerned(group, self.lost_id, self.successor)
-            and {self.own_id, self.recipient_id} <= {agent.agent_id for agent in group.agents}
-        ]
+        groups = []
+        for group in revision.groups:
+            if not successions.is_concerned(group, self.lost_id, self.successor):
+                continue
+            member_ids = {agent.agent_id for agent in group.agents}
+            if self.own_id in member_ids and self.recipient_id in member_ids:
+                groups.append(group)
+        return groups
 
-    def read_released(self, wanted: Sound) -> dict[str, list[str]]:
+    def read_released(self, revisions: Sound) -> dict[str, list[str]]:
         """By agent the statements that have shares of these revisions."""
-        places = [
-            (item.key_id, item.number, group.name)
-            for series in wanted.values()
-            for item in series
-            for group in item.groups
-        ]
-        return {
-            agent_id: [canonical.encode(envelope) for envelope in envelopes]
-            for agent_id, envelopes in self._released.read(places).items()
-        }
+        group_refs = [group_ref for group_ref, _group in handovers.list_groups(revisions)]
+        return self._released.read_encoded(group_refs)
 
 
-def _repair_some(task: ControllerTask[protocol.Options], wanted: Sound, pair: _Pair) -> list[protocol.Row]:
-    keys = vault_contents.read_for_agent(task.vault, wanted, pair.own_id)
+def _repair_some(task: ControllerTask[protocol.Options], revisions: Sound, replacement: _Pair) -> list[protocol.Row]:
+    keys = vault_contents.read_for_agent(task.vault, revisions, replacement.own_id)
+    released = replacement.read_released(revisions)
     request = protocol.RepairRequest(
-        lost_id=pair.lost_id, recipient_id=pair.recipient_id, keys=keys, released=pair.read_released(wanted)
+        lost_id=replacement.lost_id, recipient_id=replacement.recipient_id, keys=keys, released=released
     )
     reply = task.call(protocol.REPAIR, request)
-    pair.note_awaited(wanted, reply.results)
-    if any(row["changed"] for row in reply.results) and not task.check_mode:
-        done = [(row["key_id"], f"record {row['record']}") for row in reply.results if row["changed"]]
-        who = f"{task.params['lost']} ({pair.lost_id[:16]}) is lost; successor {pair.successor.agent_id[:16]}"
-        if isinstance(pair.successor, NewGroup):
-            new = pair.successor
-            who = f"group {new.name} is to have {new.threshold} of {len(new.agents)} agents ({pair.lost_id[:16]})"
-        # The event comes first, as with an approval.
-        task.log.write(_name_action(task), "success", done, f"{who}, by {task.params['agent']}")
-        handovers.add_outgoing(task.vault, reply.relay["agent_id"], reply.relay, pair.last_id)
+    replacement.note_awaited(revisions, reply.results)
+
+    changed_keys = [(row["key_id"], f"record {row['record']}") for row in reply.results if row["changed"]]
+    if changed_keys and not task.check_mode:
+        # The event is written first, so that the vault has no statement that the log lacks.
+        detail = f"{_describe_change(task, replacement)}, by {task.params['agent']}"
+        task.log.write(_name_action(task), "success", changed_keys, detail)
+        handovers.add_outgoing(task.vault, reply.relay["agent_id"], reply.relay, replacement.last_id)
     return list(reply.results)
+
+
+def _describe_change(task: ControllerTask[protocol.Options], replacement: _Pair) -> str:
+    """Describe for the event log which agent or recovery group is replaced, and by whom."""
+    successor = replacement.successor
+    short_id = replacement.lost_id[:16]
+    if isinstance(successor, NewGroup):
+        return f"group {successor.name} is to have {successor.threshold} of {len(successor.agents)} agents ({short_id})"
+    return f"{task.params['lost']} ({short_id}) is lost; successor {successor.agent_id[:16]}"

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 from typing import cast
 
@@ -35,10 +35,11 @@ _HANDOVERS = 4
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Take over the shares that a leaving agent has handed to this one."""
-    remarks = task.vault.remarks()  # asked first: what was done must not fail for a remark
+    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded("take_over", []):
         task.require_own_machine("share_takeover")
-        return add_warnings(_take_over(task), remarks)
+        result = _take_over(task)
+        return add_warnings(result, warnings)
 
 
 def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -47,81 +48,117 @@ def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
             "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
         )
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
-    take = _take_for_group if task.params["group"] else _take_from_predecessor
-    return {**take(task, own_id), "agent_id": own_id}
+    result = _take_for_group(task, own_id) if task.params["group"] else _take_from_predecessor(task, own_id)
+    return {**result, "agent_id": own_id}
 
 
 def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
     name = task.params["predecessor"] or ""
     members = Members(task.vault)
-    leaving = members.resolve("predecessor", name) - {own_id}
-    outcomes = [outcome for agent_id in sorted(leaving) if (outcome := _take_from(task, own_id, agent_id))]
-    if not outcomes:
-        raise ObjectNotFound(
-            f"{name!r} has not handed over any shares to this agent (agent ID {own_id}): "
-            f"{missing_steps.explain_nothing_handed(task.vault, members.names, name, leaving, own_id)}"
-        )
-    results = [row for rows, dummy in outcomes for row in rows]
+    departing_ids = members.resolve("predecessor", name) - {own_id}
+
+    has_handover = False
+    results: list[protocol.Row] = []
+    remaining_key_ids: set[str] = set()
+    for departing_id in sorted(departing_ids):
+        outcome = _take_from(task, own_id, departing_id)
+        if outcome is not None:
+            rows, key_ids = outcome
+            has_handover = True
+            results += rows
+            remaining_key_ids |= key_ids
+    if not has_handover:
+        next_step = missing_steps.explain_nothing_handed(task.vault, members.names, name, departing_ids, own_id)
+        raise ObjectNotFound(f"{name!r} has not handed over any shares to this agent (agent ID {own_id}): {next_step}")
+
     problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
-    undone = {key_id: problems.get(key_id, "not handed over yet") for dummy, left in outcomes for key_id in left}
+    unfinished = {key_id: problems.get(key_id, "not handed over yet") for key_id in remaining_key_ids}
     remedy = (
         f"{name} must run hand_over again; for a lost agent, the others repeat replace_agent (with another recipient "
         "if a share was wrong). Then run take_over again"
     )
-    return key_summary.conclude(results, "taken over", undone, remedy, task.check_mode)
+    return key_summary.conclude(results, "taken over", unfinished, remedy, task.check_mode)
 
 
 def _take_from(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[list[protocol.Row], set[str]] | None:
     """The rows, and the IDs of the keys that are left; None if nothing of this predecessor was handed over."""
-    signers, shares, wanted = _find_shares(task, own_id, predecessor_id)
-    # By digest: a successor with renewed certificates gets the same places again.
-    signed = {share.share: share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
-    taken = set(signed.values())
-    handed = (
-        (envelope, {share.digest: share.place for share in handover.shares})
-        for signer in sorted(signers)
-        for dummy, envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer)
-        if handover.agent_id == predecessor_id
-    )
+    signer_ids, old_digests, needed = _find_shares(task, own_id, predecessor_id)
+    # Shares are compared by digest, because a successor with renewed certificates gets the same groups' shares again.
+    signed_for = {share.share: share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
+
     rows: list[protocol.Row] = []
-    groups: set[str] = set()  # in other groups the predecessor may have another successor
-    while some := list(islice(handed, _HANDOVERS)):
-        groups.update(place[2] for dummy, places in some for place in places.values())
-        if waiting := {envelope: places for envelope, places in some if not places.keys() <= signed.keys()}:
-            key_ids = {place[0] for places in waiting.values() for place in places.values()}
-            rows += _take_some(task, own_id, predecessor_id, list(waiting), key_ids)
-    taken |= {(row["key_id"], row["record"], row["group"]) for row in rows if row["changed"]}
-    # By share: when another agent's handover is completed meanwhile, the same share is in a later revision.
-    received = {shares.get(place) for place in taken}
-    left = {place[0] for place in wanted if place[2] in groups and shares[place] not in received}
-    return (rows, left) if groups else None
+    group_names: set[str] = set()  # in other groups, the predecessor may have another successor
+    incoming = _iter_incoming_handovers(task.vault, own_id, predecessor_id, signer_ids)
+    while batch := list(islice(incoming, _HANDOVERS)):
+        envelopes = []
+        key_ids = set()
+        for envelope, shares in batch:
+            has_new_shares = not shares.keys() <= signed_for.keys()
+            if has_new_shares and envelope not in envelopes:
+                envelopes.append(envelope)
+            for key_id, _number, group_name in shares.values():
+                group_names.add(group_name)
+                if has_new_shares:
+                    key_ids.add(key_id)
+        if envelopes:
+            rows += _take_some(task, own_id, predecessor_id, envelopes, key_ids)
+    if not group_names:
+        return None
+
+    accepted = set(signed_for.values())
+    accepted.update(_get_group_ref(row) for row in rows if row["changed"])
+    # If another agent's handover was completed meanwhile, a later revision has the same share; so compare digests.
+    received_digests = {old_digests.get(group_ref) for group_ref in accepted}
+    remaining_key_ids = set()
+    for group_ref in needed:
+        key_id, _number, group_name = group_ref
+        if group_name in group_names and old_digests[group_ref] not in received_digests:
+            remaining_key_ids.add(key_id)
+    return rows, remaining_key_ids
+
+
+def _iter_incoming_handovers(
+    vault: Vault, own_id: str, predecessor_id: str, signer_ids: set[str]
+) -> Iterator[tuple[bytes, dict[str, Place]]]:
+    """Yield each handover of the predecessor's shares to this agent, with the recorded group for each share digest."""
+    for signer_id in sorted(signer_ids):
+        for _path, envelope, handover in handovers.walk_handovers(vault, paths.handover, own_id, signer_id):
+            if handover.agent_id == predecessor_id:
+                yield envelope, {share.digest: share.place for share in handover.shares}
+
+
+def _get_group_ref(row: protocol.Row) -> Place:
+    """Return the key ID, revision number and group name of a result row."""
+    return row["key_id"], row["record"], row["group"]
 
 
 def _find_shares(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[set[str], dict[Place, str], set[Place]]:
     """Who may sign the predecessor's handover; the digests of their shares; and which of these this agent needs."""
-    signers: set[str] = set()
-    shares: dict[Place, str] = {}
-    wanted: set[Place] = set()
-    for valid, present in current_revisions.walk_present(task.vault):
-        in_use = dict(handovers.list_groups(present))
-        for place, group in handovers.list_groups(valid):
-            held = {agent.agent_id: agent.share for agent in group.agents}
-            if predecessor_id in held:
-                signers.update(held)
-                shares[place] = held[predecessor_id]
-                if place in in_use and own_id not in held:
-                    wanted.add(place)
-    return signers, shares, wanted
+    signer_ids: set[str] = set()
+    digests: dict[Place, str] = {}
+    needed: set[Place] = set()
+    for valid, in_use in current_revisions.walk_present(task.vault):
+        groups_in_use = dict(handovers.list_groups(in_use))
+        for group_ref, group in handovers.list_groups(valid):
+            digest_by_agent = {agent.agent_id: agent.share for agent in group.agents}
+            if predecessor_id not in digest_by_agent:
+                continue
+            signer_ids.update(digest_by_agent)
+            digests[group_ref] = digest_by_agent[predecessor_id]
+            if group_ref in groups_in_use and own_id not in digest_by_agent:
+                needed.add(group_ref)
+    return signer_ids, digests, needed
 
 
 def _take_some(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str, envelopes: list[bytes], key_ids: set[str]
 ) -> list[protocol.Row]:
-    reply = task.call(protocol.TAKE_OVER, _make_relay(task.vault, predecessor_id, envelopes, key_ids))
+    request = _make_relay(task.vault, predecessor_id, envelopes, key_ids)
+    reply = task.call(protocol.TAKE_OVER, request)
     if reply.relay["takeovers"] and not task.check_mode:
         # The event comes first, as with an approval.
         detail = f"{task.params['agent']} ({own_id[:16]}) from {task.params['predecessor']} ({predecessor_id[:16]})"
@@ -139,55 +176,84 @@ def _take_for_group(task: ControllerTask[protocol.Options], own_id: str) -> Task
         ObjectNotFound: this agent has got no new share.
     """
     name = task.params["group"] or ""
-    only = cast(protocol.LetterOptions, task.params).get("confirmed_group")  # keyops-agent has confirmed its prover
-    places, old_ids = group_takeover.find_places(task.vault, name)
+    group_refs, old_ids = group_takeover.find_places(task.vault, name)
     if not old_ids:
         Members(task.vault).require_group("group", name)
-    groups: dict[NewGroup, Inbox] = {}
-    results: list[protocol.Row] = []
-    for signer in sorted(old_ids):
-        for dummy, dummy2, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer):
-            new = handover.successor
-            if isinstance(new, NewGroup) and new.name == name and new not in groups and only in (None, new):
-                groups[new] = Inbox(task.vault, own_id, new, old_ids)
-    for inbox in groups.values():
-        waiting = inbox.walk_waiting(places)
-        while some := list(islice(waiting, _HANDOVERS)):
-            results += _take_new_shares(task, inbox, some)
-    if not groups:
+
+    inboxes = _read_inboxes(task, own_id, name, old_ids)
+    if not inboxes:
         raise ObjectNotFound(
             f"the group {name!r} has no new shares for this agent (agent ID {own_id}). The recipient must run the "
             "playbook reshare with this agent's certificates"
         )
-    awaited = group_takeover.find_awaited(task.vault, own_id, groups, places, old_ids)
-    return {**_conclude_group(task, results, groups.values(), awaited["awaited"]), **awaited}
+
+    results: list[protocol.Row] = []
+    for inbox in inboxes.values():
+        pending = inbox.walk_waiting(group_refs)
+        while batch := list(islice(pending, _HANDOVERS)):
+            results += _take_new_shares(task, inbox, batch)
+
+    awaited = group_takeover.find_awaited(task.vault, own_id, inboxes, group_refs, old_ids)
+    result = _conclude_group(task, results, inboxes.values(), awaited["awaited"])
+    return {**result, **awaited}
+
+
+def _read_inboxes(
+    task: ControllerTask[protocol.Options], own_id: str, name: str, old_ids: set[str]
+) -> dict[NewGroup, Inbox]:
+    """Return this agent's incoming shares for each new group with this name for which an old agent has created any."""
+    # keyops-agent limits the task to the group whose prover the agent has confirmed.
+    confirmed_group = cast(protocol.LetterOptions, task.params).get("confirmed_group")
+    inboxes: dict[NewGroup, Inbox] = {}
+    for signer_id in sorted(old_ids):
+        for _path, _envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer_id):
+            new_group = handover.successor
+            if not isinstance(new_group, NewGroup) or new_group.name != name or new_group in inboxes:
+                continue
+            if confirmed_group is None or confirmed_group == new_group:
+                inboxes[new_group] = Inbox(task.vault, own_id, new_group, old_ids)
+    return inboxes
 
 
 def _conclude_group(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], inboxes: Collection[Inbox], awaited: list[str]
 ) -> TaskResult:
     """A refused share is no failure once another recipient has supplied a valid one."""
-    rows = [((row["key_id"], row["record"], row["group"]), row["problem"]) for row in results]
-    taken = {place for place, problem in rows if not problem}.union(*(inbox.taken_places for inbox in inboxes))
-    undone = {place[0]: problem for place, problem in rows if problem and place not in taken}
+    accepted = {_get_group_ref(row) for row in results if not row["problem"]}
+    for inbox in inboxes:
+        accepted |= inbox.taken_places
+
+    problems = {}
+    for row in results:
+        if row["problem"] and _get_group_ref(row) not in accepted:
+            problems[row["key_id"]] = row["problem"]
+
     remedy = "If a share is wrong, the old agents must repeat reshare with another recipient"
     if awaited and any(inbox.own_id == inbox.new.prover_id for inbox in inboxes):
         remedy = f"{', '.join(awaited)} must run take_over first; then run it again. {remedy}"
-    return key_summary.conclude(results, "taken over", undone, remedy, task.check_mode)
+    return key_summary.conclude(results, "taken over", problems, remedy, task.check_mode)
 
 
 def _take_new_shares(
-    task: ControllerTask[protocol.Options], inbox: Inbox, waiting: list[tuple[bytes, list[Place]]]
+    task: ControllerTask[protocol.Options], inbox: Inbox, batch: list[tuple[bytes, list[Place]]]
 ) -> list[protocol.Row]:
-    places = [place for dummy, each in waiting for place in each]
+    envelopes = []
+    group_refs = []
+    for envelope, pending_refs in batch:
+        envelopes.append(envelope)
+        group_refs += pending_refs
+    key_ids = {key_id for key_id, _number, _group_name in group_refs}
+
     group_id = inbox.new.agent_id
-    relay = _make_relay(task.vault, group_id, (envelope for envelope, dummy in waiting), {place[0] for place in places})
-    request = protocol.TakeOverGroupRequest(**relay, released=inbox.read_released(places), statements=inbox.statements)
+    relay = _make_relay(task.vault, group_id, envelopes, key_ids)
+    released = inbox.read_released(group_refs)
+    request = protocol.TakeOverGroupRequest(**relay, released=released, statements=inbox.statements)
     reply = task.call(protocol.TAKE_OVER_GROUP, request)
+
     if reply.relay["takeovers"] and not task.check_mode:
-        # The event comes first, as with an approval.
-        what = "has proven the new shares" if inbox.own_id == inbox.new.prover_id else "has its new shares"
-        detail = f"{task.params['agent']} ({inbox.own_id[:16]}) {what} of the group {inbox.new.name} ({group_id[:16]})"
+        # The event is written first, so that the vault has no takeover that the log lacks.
+        verb = "has proven the new shares" if inbox.own_id == inbox.new.prover_id else "has its new shares"
+        detail = f"{task.params['agent']} ({inbox.own_id[:16]}) {verb} of the group {inbox.new.name} ({group_id[:16]})"
         task.log.write("take_over", "success", _list_taken(reply.results), detail)
         handovers.add_outgoing(task.vault, inbox.own_id, reply.relay, "")
         signed = [canonical.decode(text) for text in reply.relay["takeovers"]]
@@ -201,8 +267,8 @@ def _make_relay(
     valid = records.read_valid(vault, key_ids)
     return {
         "predecessor_id": predecessor_id,
-        "handovers": list(map(canonical.encode, envelopes)),
-        "records": {key_id: vault_contents.encode_records(series) for key_id, series in valid.items()},
+        "handovers": [canonical.encode(envelope) for envelope in envelopes],
+        "records": {key_id: vault_contents.encode_records(revisions) for key_id, revisions in valid.items()},
     }
 
 
