@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The options that say who takes the place of a lost agent, or of a whole group."""
+"""Parse the options that name the successor of an agent, or the new group that replaces a whole recovery group."""
 
 from __future__ import annotations
 
@@ -20,10 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def read(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]:
-    """Who takes the place; and by agent ID the DER ML-KEM certificates of those who have one.
+    """Return the successor or new group that the options name, and their ML-KEM certificates (DER) by agent ID.
 
     Raises:
-        OptionError, RecoveryGroupError, MissingLibrary: an option is missing, or does not fit.
+        OptionError, RecoveryGroupError: An option is missing or invalid.
+        MissingLibrary: An agent has an ML-KEM certificate, but this machine does not support ML-KEM.
     """
     if params["new_group"] is not None:
         if params["lost"] is not None or params["successor"] is not None:
@@ -42,7 +43,11 @@ def read(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]
 def read_new_group(
     new_group: GroupOption, prover: str | None, minimum_threshold: int
 ) -> tuple[NewGroup, dict[str, bytes]]:
-    """As ``read``, from ``new_group``, ``prover`` and ``minimum_threshold``."""
+    """Parse the option ``new_group``, and return the group and its agents' ML-KEM certificates (DER) by agent ID.
+
+    Args:
+        prover: The name of the new agent who verifies the new shares.
+    """
     try:
         (group,) = parse_groups([new_group], minimum_threshold, None)
     except RecoveryGroupError as error:
@@ -68,16 +73,16 @@ def _get_prover_id(group: RecoveryGroup, prover: str | None) -> str:
 
 
 def read_layer_certificate(option: AgentOption) -> bytes:
-    """DER of the successor's ML-KEM certificate; empty where there is none.
+    """Return an agent's ML-KEM certificate as DER, or empty bytes if the option has none.
 
     Raises:
-        OptionError: it is none, or does not fit.
-        MissingLibrary: this machine does not know ML-KEM.
+        OptionError: The value is not a suitable ML-KEM certificate.
+        MissingLibrary: This machine does not support ML-KEM.
     """
     certificate = option.get("post_quantum_certificate")
     if not certificate:
         return b""
-    # Not at the top: many agents have no such key.
+    # Imported lazily, because many agents have no post-quantum key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
 
     post_quantum_keys.import_library()
@@ -85,10 +90,10 @@ def read_layer_certificate(option: AgentOption) -> bytes:
 
 
 def read_successor(option: AgentOption) -> Successor:
-    """The agent of the option ``successor``, whose certificates must be suitable, but may have expired.
+    """Parse the option ``successor``. The agent's certificates must be suitable, but may have expired.
 
     Raises:
-        OptionError: one is not.
+        OptionError: A certificate is not suitable.
     """
     try:
         agent = read_agent("successor", option, None)

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Shares that go from a leaving agent to its successor. Nothing is combined, and nobody learns a key.
+"""Transfer shares from a departing agent to their successor. No shares are combined, and no agent learns a key.
 
-The sealed key, the key-encryption key and the share's values stay as they are: only the agent in the share text is
-another one. So the successor can compare the values with the digest that the record has published since the key was
-archived, and recovery, by this release or an earlier one, finds a share like any other.
+The sealed key, the key-encryption key and the share's values do not change; only the agent ID in the share text does.
+The successor can therefore compare the values with the digest that the record has published since the key was archived,
+and a recovery, by this release or an earlier one, treats the share like any other.
 """
 
 from __future__ import annotations
@@ -41,11 +41,14 @@ def seal_all(
     successor: Successor,
     kem_certificate: bytes = b"",
 ) -> tuple[list[HandedShare], list[KeyopsError]]:
-    """The agent's shares of one revision, for its successor; and why others could not be handed over.
+    """Re-encrypt this agent's shares of one revision to the successor.
 
     Args:
-        messages: sealed shares by their digest, as the vault has them.
-        layer_for: DER of the successor's ML-KEM certificate; empty where there is none.
+        messages: The encrypted shares from the vault, by digest.
+        kem_certificate: The successor's ML-KEM certificate as DER; empty if there is none.
+
+    Returns:
+        The re-encrypted shares, and an error for each share that could not be handed over.
     """
     handed: list[HandedShare] = []
     problems: list[KeyopsError] = []
@@ -63,12 +66,12 @@ def seal_all(
 def seal(
     share: Share, revision_number: int, encryption_certificate: bytes, kem_certificate: bytes = b""
 ) -> HandedShare:
-    """A share of this revision for whoever has the certificate, with a post-quantum layer if there is one for that."""
+    """Encrypt a share to an agent's certificate, and add the post-quantum layer if an ML-KEM certificate is given."""
     message = cms_seal.seal_to_certificate(share_text.dump(share), encryption_certificate)
     handed = HandedShare(share.key_id, revision_number, share.group, message)
     if not kem_certificate:
         return handed
-    # Not at the top: many agents have no such key.
+    # Imported lazily, because many agents have no post-quantum key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
     layered = post_quantum_layer.add_layer(message, post_quantum_layer.read_recipient(kem_certificate))
@@ -76,7 +79,7 @@ def seal(
 
 
 def _check_free(revision: Record, group: RecordedGroup, departing: RecordedAgent, successor: Successor) -> None:
-    """Raise RecordMismatch for a successor who is an agent of the group already: one person would have two shares."""
+    """Raise RecordMismatch if the successor is already an agent of the group, and would thus hold two shares."""
     successor_signer_id = key_id_of_certificate(successor.signing_certificate)
     for agent in group.agents:
         key_ids = {agent.agent_id, key_id_of_certificate(agent.signing_certificate)}
@@ -90,9 +93,10 @@ def _check_free(revision: Record, group: RecordedGroup, departing: RecordedAgent
 
 
 def _readdress(share: Share, keys: release.AgentKeys, successor: Successor) -> Share:
+    """Return the share with the successor's agent ID. For a key from a token, also rewrap its session key."""
     if not share.wrapped:
         return replace(share, agent_id=successor.agent_id)
-    # Not at the top: agents of keys from files load nothing of it.
+    # Imported lazily, because only keys from tokens need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.open_proven(share, keys.wrapping_key)
@@ -100,10 +104,10 @@ def _readdress(share: Share, keys: release.AgentKeys, successor: Successor) -> S
 
 
 def open_handed(handed: HandedShare, keys: release.AgentKeys, encryption_certificate: bytes) -> Share:
-    """The share in a message to this agent, compared with nothing.
+    """Decrypt a share that was sent to this agent, without comparing it with the archive record.
 
     Raises:
-        OpenError, FormatError: it does not open, or is no share.
+        OpenError, FormatError: The message cannot be decrypted, or is not a valid share.
     """
     message = handed.message
     if handed.message_digest:
@@ -115,12 +119,12 @@ def open_handed(handed: HandedShare, keys: release.AgentKeys, encryption_certifi
 def check_handed(
     handed: HandedShare, revision: Record, departing: RecordedAgent, keys: release.AgentKeys, successor: Successor
 ) -> None:
-    """Open a share as the successor, and compare it with the record.
+    """Decrypt a share as the successor, and compare it with the archive record.
 
     Raises:
-        OpenError, FormatError: it does not open, or is no share.
-        ShareMismatch: it is not the share that the leaving agent had.
-        WrappedKeyNotProven, AgentUnknown: of a key from a token, its session key is not usable.
+        OpenError, FormatError: The message cannot be decrypted, or is not a valid share.
+        ShareMismatch: The share is not the one that the departing agent had.
+        WrappedKeyNotProven, AgentUnknown: The key is from a token, and its session key is not usable.
     """
     group = _get_group(revision, handed.group, departing)
     share = open_handed(handed, keys, successor.encryption_certificate)

@@ -2,15 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent of a new group takes its new shares over: on its own machine, with its own keys.
+"""Accept the shares of a resharing as an agent of the new group, on that agent's own machine and with their own keys.
 
-1. The handover is signed by an agent of the old group, and m of that group have named this new one and its prover. Else
-   somebody could have this agent open its shares of today for a prover of their own.
-2. Each share opens, and agrees with the record in everything but the threshold and the digests of the shares.
-3. All agents but the prover release their shares to it. The prover sees that all of them are right
+1. The handover is signed by an agent of the old group, and m agents of that group have approved the new group and its
+   prover (the new agent who verifies the shares). Otherwise an attacker could have this agent decrypt their current
+   shares for a prover of the attacker's choice.
+2. Each share can be decrypted, and matches the record in everything but the threshold and the share digests.
+3. All other agents release their shares to the prover. The prover verifies that all shares are correct
    (_membership/new_shares.py), and signs for no others.
 
-The prover's machine has enough shares to open these keys while it does that, as the recipient's had.
+During step 3 the prover's machine has enough shares to recover these keys, as did the machine that created the shares.
 """
 
 from __future__ import annotations
@@ -57,13 +58,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.hando
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import TakenShare
 
-#: By key ID and number, the revisions.
+#: Archive record revisions, by key ID and revision number.
 Known = Mapping[str, Mapping[int, Record]]
 
 
 @dataclass(frozen=True)
 class _Outcome:
-    """What became of one share: it is taken, and maybe released to the prover; or there is a problem."""
+    """The result for one share: either it was accepted, and possibly released to the prover, or there is a problem."""
 
     taken: TakenShare | None = None
     to_prover: HandedShare | None = None
@@ -72,10 +73,12 @@ class _Outcome:
 
 @dataclass(frozen=True)
 class _Work:
-    """What this agent gets, from whom and with whom.
+    """The inputs with which an agent of a new group verifies their shares.
 
     Attributes:
-        handovers: each signed statement, with its shares.
+        handovers: Each signed handover, with its shares.
+        released: The shares that other agents have released to this agent as the prover.
+        statements: The old agents' approvals of the new group.
     """
 
     handovers: Sequence[tuple[bytes, tuple[HandedShare, ...]]]
@@ -86,7 +89,7 @@ class _Work:
     keys: release.AgentKeys
 
     def take(self, indexes: tuple[int, int]) -> _Outcome:
-        """Check a share, named by the numbers of its handover and of its place there."""
+        """Verify one share, selected by the index of its handover and its index there, and return the outcome."""
         handover_index, offset = indexes
         envelope, shares = self.handovers[handover_index]
         try:
@@ -95,6 +98,7 @@ class _Work:
             return _Outcome(problem=str(error))
 
     def _take(self, handed: HandedShare, envelope: bytes) -> _Outcome:
+        """Apply the three steps in the module's docstring to one new share, and raise an error if one fails."""
         revision, old_group = self._find_place(handed)
         if not any(successions.read_word(envelope, agent.signing_certificate) for agent in old_group.agents):  # 1
             raise SignatureInvalid("no agent of the group has signed this handover")
@@ -106,7 +110,7 @@ class _Work:
         own_entry = next(agent for agent in proposed.agents if agent.agent_id == self.keys.agent_id)
         check_share(share, revision, proposed, own_entry)
         if share.wrapped:
-            # Not at the top: agents of keys from files load nothing of it.
+            # Imported lazily, because only keys from tokens need it.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
             wrapped_key_open.open_proven(share, self.keys.wrapping_key)
@@ -130,6 +134,7 @@ class _Work:
         return _Outcome(taken, to_prover)
 
     def _find_place(self, handed: HandedShare) -> tuple[Record, RecordedGroup]:
+        """Return the revision that a new share is for, and its group that is replaced; or raise ShareMismatch."""
         revision = self.known.get(handed.key_id, {}).get(handed.record)
         if revision is not None:
             for group in revision.groups:
@@ -138,6 +143,7 @@ class _Work:
         raise ShareMismatch("the vault has no such revision with that group")
 
     def _find_self(self) -> Successor:
+        """Return the agent of the new group who has this agent's name and both keys, or raise ShareMismatch."""
         own_identity = (self.keys.name, self.keys.agent_id, self.keys.signer_id)
         for agent in self.new.agents:
             if (agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate)) == own_identity:
@@ -145,7 +151,10 @@ class _Work:
         raise ShareMismatch(f"the new group has no agent {self.keys.name!r} with these keys")
 
     def _open_released(self, group_ref: successions.Place) -> Iterator[Share]:
-        """Who released a share does not matter: its digest says whether it is the right one."""
+        """Decrypt and yield the shares that other agents have released for one group of one revision.
+
+        The signer of a release does not matter, because a share's digest shows whether it is correct.
+        """
         certificate = self.new.prover.encryption_certificate
         new_ids = {agent.agent_id for agent in self.new.agents}
         # The forwarded old shares come first, because all of them are needed, but only some of the new agents' shares.
@@ -158,7 +167,7 @@ class _Work:
 def run(
     relay: TakeOverGroupRequest, revisions: Known, keys: release.AgentKeys, processes: int
 ) -> FlowResult[TakeOverGroupReply, Row]:
-    """See the module's docstring."""
+    """Verify this agent's shares in a new recovery group, and sign a takeover statement for the correct ones."""
     group_id = relay["predecessor_id"]
     work = _parse_request(relay, revisions, keys)
     indexes = []
@@ -196,7 +205,7 @@ def _parse_request(relay: TakeOverGroupRequest, revisions: Known, keys: release.
     if not isinstance(new_group, NewGroup):
         raise FormatError("the handover names no new group")
     if new_group.prover_layer:
-        # Not at the top: many agents have no such key.
+        # Imported lazily, because many agents have no post-quantum key.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
         post_quantum_keys.import_library()

@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""New shares of an old secret: a recovery group gets other agents, or another threshold.
+"""Create and verify new shares of an existing secret, when a recovery group gets other agents or another threshold.
 
-The sealed key and its key-encryption key stay as they are. The recipient, an agent of the old group, makes the shares;
-the prover, an agent of the new one, sees that they are right, and nobody has to believe the recipient:
+The sealed key and its key-encryption key do not change. The recipient, an agent of the old group, creates the shares.
+The prover, an agent of the new group, verifies them, so that the recipient need not be trusted:
 
-1. m of the new shares have the digests that all new agents have seen, and together they give every other share of that
-   list. So no agent has a share that does not fit.
-2. What they give is the secret of the old shares: with m - 1 of those, it gives one more that has the digest which the
-   record has published since the key was archived.
+1. m of the new shares have the digests that all new agents have seen, and every other share in that list can be
+   computed from them. So no agent has an inconsistent share.
+2. They combine to the secret of the old shares: that secret and m - 1 old shares yield one more old share, which has
+   the digest that the record has published since the key was archived.
 
-Neither of them needs the sealed key for that, and nothing here opens one.
+Neither agent needs the sealed key for this, and nothing here decrypts one.
 """
 
 from __future__ import annotations
@@ -39,15 +39,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def make(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys: release.AgentKeys) -> list[Share]:
-    """The shares of the new group's agents, in their order.
+    """Combine the old shares, and split their secret into one share for each agent of the new group, in their order.
 
     Args:
-        old: the compared shares of m or more old agents; ``own`` is this agent's.
+        old_shares: The verified shares of at least m old agents.
+        own: This agent's old share.
 
     Raises:
-        AgentUnknown: the key is from a token, and an agent has no wrapping certificate.
-        WrappedKeyNotProven: its session key is not usable.
-        MissingLibrary: without Cryptodome.
+        AgentUnknown: The key is from a token, and an agent has no wrapping certificate.
+        WrappedKeyNotProven: The key is from a token, and its session key is not usable.
+        MissingLibrary: Cryptodome is not installed.
     """
     secret = shares_combine.combine(own.threshold, [share.values for share in old_shares.values()])
     values_by_agent = shares_split.split(secret, new_group.threshold, len(new_group.agents))
@@ -60,7 +61,7 @@ def make(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys:
     if not own.wrapped:
         return shares
 
-    # Not at the top: agents of keys from files load nothing of it.
+    # Imported lazily, because only keys from tokens need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.open_proven(own, keys.wrapping_key)
@@ -71,10 +72,10 @@ def make(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys:
 
 
 def propose_group(old_group: RecordedGroup, new_group: NewGroup, share_digests: tuple[str, ...]) -> RecordedGroup:
-    """The new group as a record would name it, but for the sealed shares.
+    """Return the new group as an archive record would list it, but without the digests of the encrypted shares.
 
     Raises:
-        ShareMismatch: there is not one digest for every agent.
+        ShareMismatch: The number of share digests differs from the number of agents.
     """
     if len(share_digests) != len(new_group.agents):
         raise ShareMismatch(
@@ -95,15 +96,15 @@ def propose_group(old_group: RecordedGroup, new_group: NewGroup, share_digests: 
 
 
 def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, shares: Iterable[Share]) -> None:
-    """See that new shares are right.
+    """Verify that the new shares are consistent, and that they combine to the same secret as the old ones.
 
     Args:
-        after: as ``propose_group`` made it.
-        shares: of m of the new agents, and of m - 1 of the old ones; others do not count.
+        new_group: The result of ``propose_group``.
+        shares: The shares of m new agents and of m - 1 old agents. Any others are ignored.
 
     Raises:
-        QuorumNotReached: there are fewer.
-        ShareMismatch: the new shares do not fit each other, or are of another secret than the old ones.
+        QuorumNotReached: There are too few shares.
+        ShareMismatch: The new shares are inconsistent, or belong to another secret than the old ones.
     """
     old_needed = old_group.threshold - 1
     new_values: dict[int, tuple[str, ...]] = {}
@@ -137,6 +138,7 @@ def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, 
 
 
 def _halve(secret: bytes) -> tuple[bytes, bytes]:
+    """Return the two 16-byte blocks of a secret, each of which is shared with its own polynomial."""
     return secret[: shares_split.HALF], secret[shares_split.HALF :]
 
 
@@ -146,7 +148,7 @@ def _take_first(values: Mapping[int, tuple[str, ...]], count: int) -> dict[int, 
 
 
 def _list_values(revision: Record, group: RecordedGroup, share: Share) -> dict[int, tuple[str, ...]]:
-    """By its place the values of a share that is one of this group; nothing of any other."""
+    """Return ``{share index: values}`` if the share is a valid share of this group, and otherwise ``{}``."""
     for share_index, agent in enumerate(group.agents, start=1):
         if agent.agent_id == share.agent_id and share.share_digests == group.share_digests:
             with contextlib.suppress(RecoveryError):  # an invalid share does not count
@@ -158,10 +160,11 @@ def _list_values(revision: Record, group: RecordedGroup, share: Share) -> dict[i
 def _require_fit(
     group: RecordedGroup, values_by_index: Mapping[int, tuple[str, ...]], problem: str, max_checks: int = 255
 ) -> None:
-    """Raise ShareMismatch unless m values of a group give those of its other agents.
+    """Raise ShareMismatch unless the shares computed from the first m values have the digests that the group lists.
 
     Args:
-        most: how many of the others are looked at.
+        problem: The error message.
+        max_checks: The maximum number of other shares to compute.
     """
     chosen = _take_first(values_by_index, group.threshold)
     values = list(chosen.values())

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What an agent signs for others: the shares that it hands to successors, and those that it releases to a colleague."""
+"""Collect and sign the shares that an agent hands over to successors, or releases to another agent of the group."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 class OutgoingShares:
-    """Shares by the ID of who gets them.
+    """The encrypted shares that this agent sends, by the receiving agent's ID.
 
     Args:
-        left_id: of the agent, or of the group, whose place the successor takes.
+        replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
 
     def __init__(self, replaced_id: str, successor: Successor | NewGroup) -> None:
@@ -32,15 +32,15 @@ class OutgoingShares:
         return bool(self._handed or self._released)
 
     def hand_over(self, agent_id: str, share: HandedShare) -> None:
-        """Give a share to whom it belongs from now on."""
+        """Add a share for the agent who holds it from now on."""
         self._handed.setdefault(agent_id, []).append(share)
 
     def release(self, agent_id: str, share: HandedShare) -> None:
-        """Give a share to somebody who works with it, and does not keep it."""
+        """Add a share for an agent who uses it to compute or verify other shares, and does not keep it."""
         self._released.setdefault(agent_id, []).append(share)
 
     def sign(self, signing_key: Any) -> OutgoingStatements:
-        """Sign the statements with a cryptography private key object."""
+        """Sign handover statements for all collected shares with a cryptography private key object."""
         signed = OutgoingStatements(handovers={}, releases={})
         for agent_id, shares in self._handed.items():
             signed["handovers"][agent_id] = self._sign(shares, signing_key, "")
@@ -49,5 +49,6 @@ class OutgoingShares:
         return signed
 
     def _sign(self, shares: list[HandedShare], signing_key: Any, recipient_id: str) -> list[str]:
+        """Return signed handover statements in base64. ``recipient_id`` is set only if the shares are released."""
         envelopes = handover_statement.sign_handover(self._left_id, self._successor, shares, signing_key, recipient_id)
         return [canonical.encode(envelope) for envelope in envelopes]

@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Shares that agents have released to one of them, the recipient, who puts them together.
+"""Read the shares that the agents of a group have released to one of them, the recipient, who combines them.
 
-Shamir's scheme has no check of its own: m shares always give *a* value. So each is compared with the record first.
+Shamir's scheme has no integrity check: m shares always yield *some* value. So each share is first compared with the
+archive record.
 """
 
 from __future__ import annotations
@@ -46,11 +47,11 @@ Released = Mapping[successions.Place, Sequence[ReleasedShare]]
 def read(
     relayed: Mapping[str, Sequence[str]], replaced_id: str, successor: Successor | NewGroup, own_id: str
 ) -> Released:
-    """What was released to this agent for this purpose.
+    """Return the encrypted shares that were released to this agent for this change of agents, without verifying them.
 
     Args:
-        relayed: by the ID of who released them, the statements in base64.
-        left_id: of the agent, or of the group, whose place the successor takes.
+        relayed: The statements in base64, by the releasing agent's ID.
+        replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
     released: dict[successions.Place, list[ReleasedShare]] = {}
     for signer_id, texts in relayed.items():
@@ -68,10 +69,10 @@ def read(
 def gather(
     revision: Record, group: RecordedGroup, own: Share, released: Released, keys: release.AgentKeys
 ) -> dict[str, Share]:
-    """By agent ID the shares of m or more agents, this one among them.
+    """Decrypt and verify the released shares of one group, and return them with this agent's own, by agent ID.
 
     Raises:
-        QuorumNotReached: fewer than m agents have released theirs.
+        QuorumNotReached: There are fewer than m valid shares.
     """
     shares = {own.agent_id: own}
     members = {agent.agent_id: agent for agent in group.agents}

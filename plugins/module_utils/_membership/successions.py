@@ -2,17 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Who follows whom in a recovery group, and which revisions of a record are superseded by that.
+"""Determine who succeeds whom in a recovery group, and which revisions of an archive record this supersedes.
 
-An agent is followed by whom its own signed handover names. When it is lost, m agents of its group name the successor:
-one of them, who works out the lost share, signs the handover, and the others have released their shares to it for that.
+An agent's successor is named in that agent's own signed handover. For a lost agent, m agents of the group name the
+successor: one of them, the recipient, reconstructs the lost share and signs the handover, and the others have released
+their shares to the recipient for that purpose.
 
-A whole group is followed by a new one, with another threshold or number of agents, when m of its agents name that, and
-an agent of the new one has proven its shares.
+A whole group is succeeded by a new group, with another threshold or number of agents, when m of its agents have named
+the new group, and the prover, one of the new agents, has verified the new shares.
 
-A later revision supersedes an earlier one when it has the same sealed key and the same groups, but for agents and
-groups that are followed by those in their places there. Nobody else can supersede a revision: a forged copy hides no
-genuine one.
+A later revision supersedes an earlier one if it has the same sealed key and the same groups, except for agents and
+groups that are replaced by their successors. Nothing else supersedes a revision, so a forged copy cannot hide a genuine
+one.
 """
 
 from __future__ import annotations
@@ -38,19 +39,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
     make_group_id,
 )
 
-#: The ID of a successor or of a new group, and that of an agent who has said something about it.
+#: Identifies a series of statements: the ID of a successor or new group, and the ID of the agent who signed them.
 Pair = tuple[str, str]
-#: Envelopes of handovers without any share, who follows whom; and of takeovers that prove the shares of a new group.
+#: The envelopes of handovers without shares, which name a successor, and of the takeovers of a new group's prover.
 Statements = Mapping[Pair, Sequence[bytes]]
-#: Of a key: the number of a revision, and the name of a group.
+#: A reference to one recovery group in one revision: the key ID, the revision number and the group name.
 Place = tuple[str, int, str]
-#: A group, and the one in its place in a later revision.
+#: A group, and the group that replaces it in a later revision.
 _Change = tuple[RecordedGroup, RecordedGroup]
 
 
 @dataclass(frozen=True)
 class Word:
-    """What a handover says without its shares: who is followed by whom; and whom the shares are for, if another."""
+    """A handover statement without its shares.
+
+    Attributes:
+        agent_id: The ID of the agent who is replaced, or the group ID of a new group.
+        recipient_id: The agent to whom the shares are only released; empty if they are handed to a successor.
+    """
 
     agent_id: str
     successor: Successor | NewGroup
@@ -58,7 +64,7 @@ class Word:
 
 
 def list_pairs(revisions: Sequence[Record]) -> set[Pair]:
-    """The pairs whose statements say whether any of these revisions is superseded."""
+    """Return the (successor ID, signer ID) of all statements needed to decide which revisions are superseded."""
     statement_keys: set[Pair] = set()
     for earlier, later in _list_candidates(revisions):
         for before, after in _list_changes(earlier, later):
@@ -74,14 +80,14 @@ def list_pairs(revisions: Sequence[Record]) -> set[Pair]:
 
 
 def list_group_pairs(old_group: RecordedGroup, group_id: str, new_agent_ids: Iterable[str]) -> set[Pair]:
-    """The pairs whose statements say whether a new group, with these agents, follows a group."""
+    """Return the (group ID, signer ID) of all statements needed to decide whether a new group succeeds the old one."""
     signer_ids = list(new_agent_ids)
     signer_ids += [agent.agent_id for agent in old_group.agents]
     return {(group_id, signer_id) for signer_id in signer_ids}
 
 
 def find_superseded(revisions: Sequence[Record], statements: Statements) -> frozenset[int]:
-    """Numbers of the superseded revisions of one key."""
+    """Return the numbers of one key's revisions that a signed change of agents has superseded."""
     superseded = set()
     for earlier, later in _list_candidates(revisions):
         if not _supersedes(later, earlier, statements):
@@ -104,7 +110,7 @@ def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:
 
 
 def _is_between(middle: Record, earlier: Record, later: Record) -> bool:
-    """Whether a revision has each agent from the earlier or from the later of two others, and is neither of them."""
+    """Return whether ``middle`` has some, but not all, of the changes of agents from ``earlier`` to ``later``."""
     if middle.sealed_key != later.sealed_key or middle.groups in (earlier.groups, later.groups):
         return False
     if not len(earlier.groups) == len(middle.groups) == len(later.groups):
@@ -122,6 +128,7 @@ def _is_between(middle: Record, earlier: Record, later: Record) -> bool:
 
 
 def _list_candidates(revisions: Sequence[Record]) -> Iterator[tuple[Record, Record]]:
+    """Yield each pair of an earlier and a later revision that have the same sealed key."""
     for earlier in revisions:
         for later in revisions:
             if earlier.number < later.number and earlier.sealed_key == later.sealed_key:
@@ -129,7 +136,10 @@ def _list_candidates(revisions: Sequence[Record]) -> Iterator[tuple[Record, Reco
 
 
 def _list_changes(earlier: Record, later: Record) -> list[_Change]:
-    """Each group that another one has replaced; empty when more than that is different, or nothing."""
+    """Return the old and new version of each recovery group whose agents or shares differ between two revisions.
+
+    The list is empty if the groups also differ in number, name or key-encryption key.
+    """
     if len(earlier.groups) != len(later.groups):
         return []
     changes = []
@@ -147,16 +157,17 @@ def _list_replaced_agents(before: RecordedGroup, after: RecordedGroup) -> list[t
 
 
 def _is_same_secret(before: RecordedGroup, after: RecordedGroup) -> bool:
-    """Whether the agents have the same shares, whoever they are."""
+    """Return whether two groups have the same threshold and share values, regardless of who holds the shares."""
     return (before.threshold, before.share_digests) == (after.threshold, after.share_digests)
 
 
 def identify_group(group: RecordedGroup) -> str:
-    """Its group ID."""
+    """Return a recovery group's ID, which is a digest of its name, threshold and agent IDs."""
     return make_group_id(group.name, group.threshold, (agent.agent_id for agent in group.agents))
 
 
 def _has_followed(revision: Record, before: RecordedGroup, after: RecordedGroup, statements: Statements) -> bool:
+    """Return whether signed statements authorize the change of a revision's group, agent by agent or by resharing."""
     if _is_same_secret(before, after):
         replaced = _list_replaced_agents(before, after)
         if all(_is_followed(before, old, new, statements) for old, new in replaced):
@@ -173,6 +184,7 @@ def _has_followed(revision: Record, before: RecordedGroup, after: RecordedGroup,
 
 
 def _is_followed(group: RecordedGroup, old: RecordedAgent, new: RecordedAgent, statements: Statements) -> bool:
+    """Return whether a valid handover names the new agent as the old agent's successor in this group."""
     for signer in group.agents:
         for envelope in statements.get((new.agent_id, signer.agent_id), ()):
             successor = find_successor(envelope, group, old, signer, statements)
@@ -182,7 +194,10 @@ def _is_followed(group: RecordedGroup, old: RecordedAgent, new: RecordedAgent, s
 
 
 def list_agreed(group: RecordedGroup, group_id: str, statements: Statements) -> list[NewGroup]:
-    """The new groups of this ID that m agents of a group have put into its place. They differ in their provers."""
+    """Return the new groups with this ID that a quorum of the old group has approved as its replacement.
+
+    There can be several, because the group ID does not cover which agent verifies the new shares.
+    """
     approved = []
     for signer in group.agents:
         for envelope in statements.get((group_id, signer.agent_id), ()):
@@ -199,7 +214,11 @@ def list_agreed(group: RecordedGroup, group_id: str, statements: Statements) -> 
 
 
 def find_proven(new_group: NewGroup, statements: Statements) -> Mapping[Place, frozenset[str]]:
-    """By place the shares of a new group that its prover has proven, each time the digest of all their digests."""
+    """Return the sets of new shares that the new group's verifying agent has signed for.
+
+    Returns:
+        By key ID, revision number and group name, one digest for each set: the digest of all its share digests.
+    """
     envelopes = tuple(statements.get((new_group.agent_id, new_group.prover_id), ()))
     return _merge_proven(envelopes, new_group.agent_id, new_group.prover_id, new_group.prover.signing_certificate)
 
@@ -208,6 +227,7 @@ def find_proven(new_group: NewGroup, statements: Statements) -> Mapping[Place, f
 def _merge_proven(
     envelopes: tuple[bytes, ...], group_id: str, prover_id: str, signing_certificate: bytes
 ) -> Mapping[Place, frozenset[str]]:
+    """Verify takeover statements, and collect their digests of share sets by key ID, revision number and group name."""
     verified: dict[Place, frozenset[str]] = {}
     for share in takeover_statement.list_verified_shares(envelopes, signing_certificate, prover_id, group_id):
         verified[share.place] = verified.get(share.place, frozenset()) | {share.share_digests}
@@ -215,7 +235,7 @@ def _merge_proven(
 
 
 def is_concerned(group: RecordedGroup, departing_id: str, successor: Successor | NewGroup) -> bool:
-    """Whether this agent leaves a group, or the group gets other agents or another threshold."""
+    """Return whether a change affects the group: it has the departing agent, or the new group is yet to replace it."""
     if isinstance(successor, NewGroup):
         return group.name == successor.name and not successor.is_group(group)
     return any(agent.agent_id == departing_id for agent in group.agents)
@@ -224,7 +244,10 @@ def is_concerned(group: RecordedGroup, departing_id: str, successor: Successor |
 def find_successor(
     envelope: bytes, group: RecordedGroup, departing: RecordedAgent, signer: RecordedAgent, statements: Statements
 ) -> Successor | None:
-    """Who follows an agent of a group by this handover, if this signer may say so; else None."""
+    """Return the successor whom a handover names for the departing agent, or None if the handover is not authorized.
+
+    The signer must be the departing agent, or have the approval of a quorum of the group.
+    """
     header = read_word(envelope, signer.signing_certificate)
     if header is None or header.agent_id != departing.agent_id or header.recipient_id:
         return None
@@ -237,7 +260,7 @@ def find_successor(
 
 @lru_cache(maxsize=32)  # an envelope has hundreds of shares and up to 600 kB, and is needed again for each key
 def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
-    """Who follows whom by a handover, if this certificate signed it; else None."""
+    """Verify a signed handover and return it without its shares, or None if it is malformed or has another signer."""
     try:
         handover = Handover.verify(envelope, signing_certificate)
     except (RecoveryError, FormatError):
@@ -246,7 +269,10 @@ def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
 
 
 def _have_agreed(group: RecordedGroup, header: Word, recipient: RecordedAgent, statements: Statements) -> bool:
-    """Whether m agents, the recipient among them, have named this successor of the lost agent or of the group."""
+    """Return whether a quorum has named this successor or new group, and released shares to this recipient for it.
+
+    The recipient, who has signed the handover, counts as one vote. A lost agent has no vote.
+    """
     purpose = {"agent_id": header.agent_id, "successor": header.successor, "recipient_id": recipient.agent_id}
     envelopes = {}
     for agent in group.agents:
@@ -256,7 +282,14 @@ def _have_agreed(group: RecordedGroup, header: Word, recipient: RecordedAgent, s
 
 
 def make_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
-    """The new group of the options, in one order, whoever has written them."""
+    """Convert a recovery group from the options into the target of a resharing.
+
+    The agents are sorted by name, so that their order in the options does not matter.
+
+    Args:
+        prover_id: The ID of the new agent who verifies the new shares.
+        prover_layer: That agent's ML-KEM certificate as DER; empty if there is none.
+    """
     agents = []
     for agent in sorted(group.agents, key=lambda agent: agent.name):
         agents.append(

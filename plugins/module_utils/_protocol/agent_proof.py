@@ -27,7 +27,7 @@ class Options(AgentKeyOptions, SampleOptions):
 
 
 class FailRequest(TypedDict):
-    """What the signing key needs to sign a failed proof."""
+    """The facts that the agent needs to sign a failed proof with the signing key alone."""
 
     #: The number of revisions that name the agent.
     shares: int
@@ -36,7 +36,7 @@ class FailRequest(TypedDict):
 
 
 class ProveRequest(FailRequest):
-    """The challenges by agent ID, and the sample by key ID."""
+    """The challenges for the encryption key by agent ID, and the sampled records and shares by key ID."""
 
     challenges: dict[str, Challenge]
     keys: dict[str, RecordsAndShares]

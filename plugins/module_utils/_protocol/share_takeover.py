@@ -52,7 +52,7 @@ class TakeOverReply(TypedDict):
 class TakeOverGroupRequest(TakeOverRequest):
     """Handovers that all name the same new group, and further statements in base64, by their signer's ID."""
 
-    #: With the shares that were released to the prover.
+    #: The statements with the shares that were released to the prover.
     released: dict[str, list[str]]
     #: The old agents' approvals of the new group.
     statements: dict[str, list[str]]

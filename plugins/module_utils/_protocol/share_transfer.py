@@ -18,7 +18,7 @@ class IdentifyReply(TypedDict):
 class OutgoingStatements(TypedDict):
     """The statements that an agent has signed for other agents, in base64, by the receiving agent's ID."""
 
-    #: With shares that the receiving agent keeps.
+    #: The statements with shares that the receiving agent keeps.
     handovers: dict[str, list[str]]
-    #: With shares that the receiving agent only uses to compute or verify other shares.
+    #: The statements with shares that the receiving agent only uses to compute or verify other shares.
     releases: dict[str, list[str]]

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent proves that its keys still open its shares: on its own machine. Nothing that it opens leaves it."""
+"""The host side of agent_proof: prove on an agent's own machine that their keys still decrypt their shares.
+
+No decrypted share leaves the machine.
+"""
 
 from __future__ import annotations
 
@@ -24,19 +27,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run the requested step."""
+    """Decrypt a sample of the agent's shares and sign a proof of the result, or sign only a failed proof."""
     if task.step == protocol.FAIL.name:
         return _sign_failure(task)
     return _prove(task)
 
 
 def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof | protocol.MissingKey, protocol.Row]:
-    """Open a sample of the agent's shares, and answer the challenge for its encryption key."""
+    """Answer the challenge for the agent's encryption key, decrypt a sample of their shares, and sign the result."""
     relay = task.read_relay(protocol.PROVE)
     with keys_of_agent.opened(task.params) as keys:
         if keys.agent_id not in relay["challenges"]:
             raise AgentUnknown(f"no record names the agent {keys.name!r} with this encryption key ({keys.agent_id})")
         answer = possession.answer_challenge(keys.encryption_key, keys.agent_id, relay["challenges"][keys.agent_id])
+
         results: list[protocol.Row] = []
         try:
             for key_id, relayed in relay["keys"].items():
@@ -46,6 +50,7 @@ def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof 
             if keys.load_post_quantum_key is not None:
                 raise
             return FlowResult(False, [], relay=protocol.MissingKey(missing_key=str(error)))
+
         if keys.signer_id not in relay["signers"][keys.agent_id]:
             raise AgentUnknown(f"signing_key: the records name another signing key for the agent {keys.name!r}")
         failed = sum(row["problem"] is not None for row in results)
@@ -57,12 +62,13 @@ def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof 
             failed=failed,
         )
         envelope = proof.sign(keys.signing_key)
+
     signed = protocol.SignedProof(agent_id=keys.agent_id, answer=answer, proof=canonical.encode(envelope))
     return FlowResult(True, results, relay=signed)
 
 
 def _sign_failure(task: HostTask[protocol.Options]) -> FlowResult[dict[str, str], None]:
-    """Sign a failed proof with the signing key alone, since another key cannot be used."""
+    """Sign a statement that the agent cannot decrypt their shares. Only the signing key is loaded for this."""
     relay = task.read_relay(protocol.FAIL)
     signed = {}
     with personal_keys.opened(task.params, ["signing_key"]) as (signing_key,):
@@ -75,7 +81,7 @@ def _sign_failure(task: HostTask[protocol.Options]) -> FlowResult[dict[str, str]
 
 
 def open_own_shares(key_id: str, relayed: RecordsAndShares, keys: release.AgentKeys) -> list[protocol.Row]:
-    """Decrypt the agent's shares in the relayed revisions, and return a row with any problem for each."""
+    """Try to decrypt the agent's shares of one key, and return a result row with any problem for each share."""
     messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
     rows = []
     for text in relayed["records"]:

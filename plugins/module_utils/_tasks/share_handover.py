@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A leaving agent hands its shares to its successor: on the agent's own machine, with the agent's own keys.
+"""The host side of share_handover: re-encrypt a departing agent's shares to their successor, on the agent's machine.
 
-For each revision that names this agent with these keys, the share is opened, compared with the record, and sealed to
-the successor (_membership/handed_shares.py). What the agent's keys open besides goes nowhere.
+For each revision that lists this agent with these keys, the share is decrypted, compared with the record, and encrypted
+to the successor (_membership/handed_shares.py). Anything else that the agent's keys decrypt is not passed on.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Re-encrypt the agent's shares to their successor and sign the handovers, or only report the agent's ID."""
     params = task.params
     successor = read_successor(params["successor"])
     kem_certificate = read_layer_certificate(params["successor"])
@@ -47,7 +47,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _hand_over(
     request: SharesRequest, keys: release.AgentKeys, successor: Successor, kem_certificate: bytes
 ) -> FlowResult[protocol.HandOverReply, protocol.Row]:
-    """Encrypt the agent's shares to the successor, and sign the handovers."""
+    """Re-encrypt the agent's shares to the successor, and sign the handover statements."""
     handed = []
     results = []
     for key_id, relayed in request["keys"].items():

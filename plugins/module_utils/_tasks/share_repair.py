@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Replace a lost agent, or a whole group by another one: m agents, each on its own machine.
+"""The host side of share_repair: m agents, each on their own machine, replace a lost agent or a whole group.
 
-All but one release their shares to that one, the recipient. For a lost agent its machine works out the very share that
-the agent had, which is right when it has the digest that the record has published. For a new group it makes new shares,
-which the new agents prove (new_shares.py). While it does so, the recipient has enough shares to open each of
-these keys, and that is why a quorum chooses it.
+All but one of them release their shares to the remaining one, the recipient. For a lost agent, the recipient's machine
+reconstructs exactly the lost share, which is correct if it has the digest that the record has published. For a new
+group, it creates new shares, which a new agent verifies (new_shares.py). Meanwhile the recipient has enough shares to
+recover each of these keys, which is why a quorum chooses the recipient.
 """
 
 from __future__ import annotations
@@ -49,11 +49,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 @dataclass(frozen=True)
 class _Work:
-    """What this agent does with its shares.
+    """This agent's part in replacing a lost agent or a whole group.
 
     Attributes:
-        layers: by agent ID, the DER of its ML-KEM certificate, for those who have one.
-        released: what others have released to this agent, who is the recipient; None for all others.
+        layers: By agent ID, the ML-KEM certificates (DER) of the new agents who have one.
+        recipient_id: The ID of the agent who combines the shares.
+        released: The shares that others have released to this agent; None unless this agent is the recipient.
     """
 
     successor: Successor | NewGroup
@@ -64,7 +65,7 @@ class _Work:
     outgoing: OutgoingShares
 
     def share_out(self, revision: Record, group: RecordedGroup, lost_id: str, own: Share) -> None:
-        """Release this agent's share, or make those of the successor or the new group."""
+        """Release this agent's share to the agent who combines them; as that agent, compute the successors' shares."""
         members = {agent.agent_id: agent for agent in group.agents}
         if self.released is None:
             self._release(revision, own, members[self.recipient_id].encryption_certificate, self.recipient_id)
@@ -77,7 +78,7 @@ class _Work:
     def _share_anew(
         self, revision: Record, group: RecordedGroup, own: Share, released: Released, new_group: NewGroup
     ) -> None:
-        """New shares for the new group; and m - 1 old ones for its prover, who compares the secret."""
+        """Create shares for the new group, and forward m - 1 old shares to the new agent who verifies the secret."""
         old_shares = released_shares.gather(revision, group, own, released, self.keys)
         shares = new_shares.make(old_shares, own, new_group, self.keys)
         forwarded = list(old_shares.values())[: group.threshold - 1]
@@ -86,11 +87,13 @@ class _Work:
         self._hand_over(revision, zip(new_group.agents, shares))
 
     def _release(self, revision: Record, share: Share, encryption_certificate: bytes, to_id: str) -> None:
+        """Encrypt a share to an agent who needs it to compute or verify other shares, and queue it for signing."""
         kem_certificate = self.layers.get(to_id, b"")
         encrypted = handed_shares.seal(share, revision.number, encryption_certificate, kem_certificate)
         self.outgoing.release(to_id, encrypted)
 
     def _hand_over(self, revision: Record, shares: Iterable[tuple[Successor, Share]]) -> None:
+        """Encrypt each share to the agent who holds it from now on, and queue it for signing."""
         for agent, share in shares:
             kem_certificate = self.layers.get(agent.agent_id, b"")
             encrypted = handed_shares.seal(share, revision.number, agent.encryption_certificate, kem_certificate)
@@ -98,7 +101,7 @@ class _Work:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Do this agent's part in replacing a lost agent or a whole recovery group, or only report the agent's ID."""
     if task.step == protocol.IDENTIFY.name:
         with keys_of_agent.opened(task.params) as keys:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
@@ -106,7 +109,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.RepairReply, protocol.Row]:
-    """Release the agent's shares to the recipient or, as the recipient, compute the successors' shares."""
+    """Release the agent's shares to the agent who combines them or, as that agent, compute the successors' shares."""
     relay = task.read_relay(protocol.REPAIR)
     lost_id = relay["lost_id"]
     successor, kem_certificates = change_options.read(task.params)
@@ -143,6 +146,7 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
 
 
 def _read_all(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record, dict[str, bytes]]]:
+    """Decode and yield each revision that the controller has sent, with its key's encrypted shares by digest."""
     for key_id, contents in relayed.items():
         messages = {digest: canonical.decode(text) for digest, text in contents["shares"].items()}
         for text in contents["records"]:
@@ -150,7 +154,7 @@ def _read_all(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record,
 
 
 def _find_places(revision: Record, lost_id: str, work: _Work) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
-    """The groups that change, and have this agent and the recipient; with this agent's entry."""
+    """Yield each changing group that has both this agent and the agent who combines shares, with this agent's entry."""
     for group, own_entry in release.places_of_keys(revision, work.keys):
         if not successions.is_concerned(group, lost_id, work.successor):
             continue
@@ -167,11 +171,11 @@ def _repair(
     keys: release.AgentKeys,
     successor: Successor,
 ) -> Share:
-    """The lost agent's share, for its successor.
+    """Reconstruct a lost agent's share from a quorum of other shares, and address it to the successor.
 
     Raises:
-        QuorumNotReached: fewer than m agents, this one among them, have released theirs.
-        ShareMismatch: what comes out is not the lost share.
+        QuorumNotReached: Fewer than m agents, including this one, have released their shares.
+        ShareMismatch: The reconstructed share does not have the digest of the lost one.
     """
     shares = released_shares.gather(revision, group, own, released, keys)
     share_index = group.agents.index(lost) + 1
@@ -182,7 +186,7 @@ def _repair(
     share = replace(own, agent_id=successor.agent_id, values=values)
     if not share.wrapped:
         return share
-    # Not at the top: agents of keys from files load nothing of it.
+    # Imported lazily, because only keys from tokens need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.open_proven(own, keys.wrapping_key)

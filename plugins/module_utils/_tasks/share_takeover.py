@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A successor takes the shares of a leaving agent over: on its own machine, with its own keys.
+"""The host side of share_takeover: accept a departing agent's shares on the successor's machine, with their keys.
 
-1. The handover is signed by an agent whom the record names: the leaving one, or for a lost one a colleague.
-2. Each share opens with the successor's key, and is the one whose digest the record has published.
-3. The successor signs for those. What does not agree is named, and stays with the leaving agent.
+1. The handover is signed by an agent whom the record lists: the departing agent or, for a lost one, another agent of
+   the group.
+2. Each share can be decrypted with the successor's key, and has the digest that the record has published.
+3. The successor signs for these shares. Any other share is reported, and stays with the departing agent.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Verify and sign for the shares that were handed over to this agent, or only report the agent's ID."""
     with keys_of_agent.opened(task.params) as keys:
         if task.step == protocol.IDENTIFY.name:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
@@ -56,11 +57,11 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _take_over_group(
     task: HostTask[protocol.Options], keys: release.AgentKeys
 ) -> FlowResult[protocol.TakeOverGroupReply, protocol.Row]:
-    """Verify and sign for the agent's shares in a new group."""
+    """Verify and sign for the agent's shares in a new recovery group."""
     relay = task.read_relay(protocol.TAKE_OVER_GROUP)
     revisions_by_key = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
 
-    # A token is used by the one process that has logged in.
+    # Only the process that has logged in to a token can use it.
     decryption_keys = (task.params["encryption_key"], task.params["wrapping_key"])
     on_token = any(key and reference.is_token(key) for key in decryption_keys)
     processes = 1 if on_token else process_pool.count_processes()
@@ -70,7 +71,7 @@ def _take_over_group(
 def _take_over(
     relay: protocol.TakeOverRequest, keys: release.AgentKeys
 ) -> FlowResult[protocol.TakeOverReply, protocol.Row]:
-    """Verify and sign for the shares of one predecessor."""
+    """Verify and sign for the shares that one predecessor has handed over to this agent."""
     revisions_by_key = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
     takeovers = []
     results = []
@@ -89,6 +90,7 @@ def _take_over(
 
 
 def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
+    """Decode one key's record revisions from base64, and return them by revision number."""
     by_number = {}
     for text in texts:
         revision = revisions.read(canonical.decode(text), key_id)
@@ -99,6 +101,7 @@ def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
 def _take(
     envelope: bytes, predecessor_id: str, revisions_by_key: dict[str, dict[int, record.Record]], keys: release.AgentKeys
 ) -> tuple[list[HandedShare], list[tuple[HandedShare, KeyopsError]]]:
+    """Verify the shares in one signed handover, and return the valid ones and the rejected ones with their errors."""
     accepted: list[HandedShare] = []
     problems: list[tuple[HandedShare, KeyopsError]] = []
     handover = Handover.read_unverified(envelope)
@@ -120,7 +123,7 @@ def _take(
 def _find_place(
     share: HandedShare, departing_id: str, revisions_by_key: dict[str, dict[int, record.Record]]
 ) -> tuple[record.Record, record.RecordedGroup, record.RecordedAgent]:
-    """The revision and group that a share is of, and the leaving agent there."""
+    """Return the revision and group that a share belongs to, and the departing agent there; or raise ShareMismatch."""
     revision = revisions_by_key.get(share.key_id, {}).get(share.record)
     if revision is not None:
         for group in revision.groups:
@@ -131,18 +134,20 @@ def _find_place(
 
 
 def _require_signed(envelope: bytes, group: record.RecordedGroup) -> None:
+    """Raise SignatureInvalid unless an agent of the recovery group has signed the handover."""
     if not any(successions.read_word(envelope, agent.signing_certificate) for agent in group.agents):
         raise SignatureInvalid("no agent of the group has signed this handover")
 
 
 def _check_self(successor: Successor, keys: release.AgentKeys) -> None:
-    """Raise ShareMismatch unless the handover names this agent, by both keys."""
+    """Raise ShareMismatch unless a handover's successor has this agent's name, encryption key and signing key."""
     named_identity = (successor.name, successor.agent_id, key_id_of_certificate(successor.signing_certificate))
     if named_identity != (keys.name, keys.agent_id, keys.signer_id):
         raise ShareMismatch(f"the handover is for the agent {successor.name!r} with other keys than these")
 
 
 def _make_row(share: HandedShare, problem: str | None) -> protocol.Row:
+    """Return the result row for one share, which was accepted unless there is a problem."""
     return protocol.Row(
         key_id=share.key_id, record=share.record, group=share.group, changed=problem is None, problem=problem
     )

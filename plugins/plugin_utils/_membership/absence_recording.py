@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Copies what the inventory and the proofs show about absent agents into the vault's notes (absences.py)."""
+"""Store in the vault what the inventory and the agents' proofs show about absent recovery agents (absences.py)."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ def record_absent(
     revisions: Iterable[Record] = (),
     has_all_groups: bool = False,
 ) -> bool:
-    """Note the agents whom these groups report as lost, and those of the revisions who have left.
+    """Store an absence note for each agent whom the inventory reports as lost, or whom only the revisions still list.
 
     Args:
-        has_all_groups: these are the groups of the whole inventory. Otherwise a recorded group with another name may
-            belong to other hosts, and its agents have not left.
+        has_all_groups: Whether ``recovery_groups`` covers the whole inventory. If not, a recorded group with another
+            name may belong to other hosts, and its agents have not left.
 
     Returns:
         Whether a note was added.
@@ -62,6 +62,7 @@ def _iter_former_agents(
 
 
 def _add_missing(vault: Vault, states: Mapping[str, str], certificates: Mapping[str, bytes]) -> bool:
+    """Store an absence note for each of these agents who has none in effect, and return whether one was added."""
     if not states:
         return False
     existing = absences.read(vault, certificates)
@@ -76,7 +77,9 @@ def _add_missing(vault: Vault, states: Mapping[str, str], certificates: Mapping[
 
 
 def record_proofs(vault: Vault, roster: Roster) -> bool:
-    """Note failed proofs, and proofs that cancel a note, because an archiver's credential cannot read proofs.
+    """Add absence notes for the agents' failed proofs of share decryption, and for proofs that cancel an absence.
+
+    This is needed because an archiver's credential can read the notes, but not the proofs.
 
     Returns:
         Whether a note was added.

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The vault's notes that an agent is lost, has left or has failed a proof (docs/formats.md, "Absent agents").
+"""Read and write absence notes: an agent is lost, has left or has failed a proof (docs/formats.md, "Absent agents").
 
-They reach tasks that have no recovery groups or an outdated inventory, and credentials that cannot read proofs.
+The notes are stored in the vault, so they reach tasks that have no recovery groups or an outdated inventory, and
+credentials that cannot read proofs.
 
-Invariant: a note only makes the collection more cautious. It keeps a key on its host and causes a request for a proof.
-It never lets anything be destroyed, because anyone with an archiver's credential can write one. A later proof that the
-agent has signed cancels it.
+Invariant: a note can only increase caution. It keeps a key on its host and causes a request for a proof. It never lets
+anything be destroyed, because anyone with an archiver's credential can write one. A later proof that the agent has
+signed cancels it.
 """
 
 from __future__ import annotations
@@ -33,20 +34,23 @@ _MEMBERS = ("agent_id", "state", "proof")
 
 @dataclass(frozen=True)
 class Absence:
-    """The last note against an agent. ``since`` is empty if its time cannot be believed."""
+    """The latest note that an agent is absent. ``since`` is empty if the note's timestamp cannot be trusted."""
 
     state: str
     since: str
 
     def is_cancelled_by(self, proof: Proof | None) -> bool:
-        """Return whether the proof passed after this note. A proof from the future does not count yet."""
+        """Return whether a passed proof of share decryption is later than this absence, and not dated in the future."""
         if proof is None or proof.failed:
             return False
         return self.since < proof.created <= times.write_time(times.now())
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Absence]:
-    """Return, by agent ID, the absences that no proof among the notes cancels."""
+    """Return, by agent ID, which of these recovery agents the vault records as absent.
+
+    An absence is left out if a later note contains a valid proof that the agent can decrypt their shares.
+    """
     try:
         series = numbered.read(vault, paths.agent_state, signing_certificates)
     except VaultForbidden:  # affects only the duty destroyer, which removes no key from a host
@@ -61,6 +65,7 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, A
 
 
 def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[bytes]) -> Absence | None:
+    """Replay an agent's absence notes in order and return the absence that remains. A damaged note means "lost"."""
     now = times.write_time(times.now())
     absence = None
     for content in contents:
@@ -82,6 +87,7 @@ def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[byte
 
 
 def _verify(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | None:
+    """Decode a proof statement from base64 and return it, or None if it is malformed or this agent did not sign it."""
     try:
         envelope = canonical.decode(encoded)
     except FormatError:
@@ -91,14 +97,15 @@ def _verify(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | 
 
 
 def add(vault: Vault, agent_id: str, state: str) -> None:
-    """Append a note that the agent is lost, has left or has failed a proof."""
+    """Record in the vault that a recovery agent is lost, has left or has failed to decrypt their shares."""
     _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=state, proof=""))
 
 
 def add_proof(vault: Vault, agent_id: str, envelope: bytes) -> None:
-    """Append a copy of the proof that cancels an absence, for credentials that cannot read proofs."""
+    """Store a copy of the signed proof that cancels an agent's absence, for credentials that cannot read proofs."""
     _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=_PROVEN, proof=canonical.encode(envelope)))
 
 
 def _append(vault: Vault, agent_id: str, content: bytes) -> None:
+    """Append an entry to the agent's absence history in the vault."""
     numbered.add(vault, paths.agent_state, {agent_id: lambda _number: content})

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A successor takes the place of one agent in new revisions.
+"""Replace one recovery agent with their successor in new revisions of the archive records.
 
-A share counts when the successor, whom ``recovery_groups`` names, has signed for it, and the leaving agent, whom the
-record names; for a lost one, a quorum of its group (successions.py). What is missing stays with the leaving agent.
+A share is transferred only if two parties have signed for it: the successor, as listed in ``recovery_groups``, and the
+departing agent, as listed in the record. For a lost agent, a quorum of the group signs instead (successions.py). Any
+other share stays with the departing agent.
 """
 
 from __future__ import annotations
@@ -32,10 +33,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 class _Taken:
-    """What has been handed over to a successor of an agent, and the successor has taken.
+    """The shares that one successor has accepted from a departing agent, and the handovers that contain them.
 
     Attributes:
-        successor: as ``recovery_groups`` names it.
+        successor: The agent as listed in ``recovery_groups``.
     """
 
     def __init__(self, vault: Vault, successor: RecoveryAgent, share_digests: Mapping[Place, str]) -> None:
@@ -46,7 +47,7 @@ class _Taken:
         self._statements: dict[successions.Pair, list[bytes]] = {}
 
     def add_signers(self, signer_ids: Collection[str]) -> None:
-        """Look at what these agents have handed over, and whom they have named."""
+        """Read the handovers that these agents have signed for the successor."""
         self._handed.add_signers(signer_ids)
         needed = {(self.successor.agent_id, signer_id) for signer_id in signer_ids}
         unread = needed - self._statements.keys()
@@ -54,7 +55,7 @@ class _Taken:
             self._statements.update(current_revisions.read_statements(self._vault, unread))
 
     def find_share(self, group_ref: Place, group: RecordedGroup, departing: RecordedAgent) -> HandedShare | None:
-        """The sealed share for the successor, if all have signed for it who must."""
+        """Return the successor's encrypted share, or None unless they accepted it and its handover is authorized."""
         accepted_digest = self._shares.get(group_ref)
         if not accepted_digest:
             return None
@@ -69,6 +70,7 @@ class _Taken:
     def _is_signed(
         self, envelope: bytes, group: RecordedGroup, departing: RecordedAgent, signer: RecordedAgent
     ) -> bool:
+        """Return whether a handover is authorized, and names the successor with the inventory's certificates."""
         named = successions.find_successor(envelope, group, departing, signer, self._statements)
         if named is None:
             return False
@@ -76,7 +78,7 @@ class _Taken:
 
 
 def read_taken(vault: Vault, successor: RecoveryAgent, departing_id: str) -> _Taken | None:
-    """What this successor has signed for; None where that is nothing."""
+    """Return the shares that the successor has accepted from the departing agent, or None if there are none."""
     accepted = handovers.walk_signed_for(vault, departing_id, successor, paths.takeover)
     share_digests = {taken.place: taken.share for taken in accepted}
     if not share_digests:
@@ -87,13 +89,17 @@ def read_taken(vault: Vault, successor: RecoveryAgent, departing_id: str) -> _Ta
 def make_change(
     name: str, takeovers: Mapping[str, Sequence[_Taken]], valid: Sound, in_use: Sound
 ) -> new_revisions.Change:
-    """The change of these revisions; ``taken`` is by the ID of the leaving agent."""
+    """Return the change that replaces the departing agent ``name`` with their successors in these revisions.
+
+    Args:
+        takeovers: By the departing agent's ID, the shares that each successor has accepted.
+    """
 
     def has_departing_agent(revision: Record) -> bool:
         return any(agent.agent_id in takeovers for agent in list_agents([revision]))
 
     def list_sources(revision: Record) -> list[Record]:
-        """The revisions whose shares were handed over: when another agent was followed meanwhile, an earlier one."""
+        """Return the revisions that a handover may refer to: an earlier one if another agent was replaced meanwhile."""
         if revision in in_use[revision.key_id]:
             return [revision, *valid[revision.key_id]]
         return [revision]
@@ -109,7 +115,7 @@ def make_change(
 def _find_share(
     takeover: _Taken, sources: Iterable[Record], group_name: str, departing: RecordedAgent
 ) -> HandedShare | None:
-    """What the successor gets for this very share of the leaving agent, in whichever of these revisions it stood."""
+    """Return the successor's copy of the departing agent's share, from any of these revisions that lists that share."""
     for revision in sources:
         for group in revision.groups:
             if group.name == group_name and departing in group.agents:
@@ -122,7 +128,11 @@ def _find_share(
 def _replace_agent(
     revision: Record, takeovers: Mapping[str, Sequence[_Taken]], sources: Sequence[Record]
 ) -> tuple[tuple[RecordedGroup, ...], dict[str, bytes]]:
-    """The groups with successors in the agent's places, as far as they have taken its shares; and these shares."""
+    """Replace the departing agent in each group of a revision where a successor has accepted their share.
+
+    Returns:
+        The resulting groups, and the successors' encrypted shares by vault path.
+    """
     objects: dict[str, bytes] = {}
 
     def choose_holder(group: RecordedGroup, agent: RecordedAgent) -> RecordedAgent:

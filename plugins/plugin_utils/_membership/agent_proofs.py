@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""When recovery agents have last proven that their keys open their shares, as the vault has it."""
+"""Read from the vault when each recovery agent last proved that their keys decrypt their shares."""
 
 from __future__ import annotations
 
@@ -14,16 +14,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: How long a proof counts.
+#: How long a passed proof remains valid.
 LASTING = datetime.timedelta(days=183)
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Proof]:
-    """By agent ID, the agent's last proof, passed or failed.
-
-    Args:
-        agents: by ID the signing certificate.
-    """
+    """Return, by agent ID, each agent's latest signed proof of share decryption, whether it passed or failed."""
     try:
         stored = numbered.read(vault, paths.proof, signing_certificates)
     except VaultForbidden:
@@ -41,11 +37,11 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, P
 
 
 def read_envelope(vault: Vault, proof: Proof, signing_certificate: bytes) -> bytes:
-    """Return the signed form of a proof that ``read`` has returned."""
+    """Return the signed envelope of an agent's proof statement that ``read`` has returned."""
     envelopes = numbered.read(vault, paths.proof, [proof.agent_id])[proof.agent_id]
     return next(envelope for envelope in envelopes if proof in Proof.list_verified([envelope], signing_certificate))
 
 
 def is_current(proof: Proof | None, now: datetime.datetime) -> bool:
-    """Whether an agent's last proof passed, and is recent enough to count."""
+    """Return whether an agent's proof of share decryption passed, and is recent enough to count."""
     return proof is not None and not proof.failed and proof.created >= times.write_time(now - LASTING)

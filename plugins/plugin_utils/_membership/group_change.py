@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A new group takes the place of a whole recovery group in new revisions.
+"""Replace a whole recovery group with a new group in new revisions of the archive records.
 
-Of each key, the new group takes the old one's place when
+For each key, the new group replaces the old one when:
 
-1. m agents of the old group, whom the record names, have named the new one, which is that of ``recovery_groups``;
-2. each new agent has signed that it has its share, and all have seen the same digests;
-3. the prover, one of them, has signed that shares with these digests are right.
+1. m agents of the old group, as listed in the record, have approved the new group, as listed in ``recovery_groups``;
+2. each new agent has signed that they have their share, and all of them have seen the same share digests;
+3. the prover, one of the new agents, has signed that the shares with these digests are correct.
 
 Until then the key keeps its old agents and their shares, and the task fails.
 """
@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandedOver
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Digests of a sealed share, and of the values in it.
+#: The digest of an encrypted share, and the digest of its values.
 _Taken = tuple[str, str]
 
 
@@ -49,7 +49,7 @@ class _AcceptedShare(NamedTuple):
 
 
 class Reshared:
-    """What the agents of both groups have signed for a new group."""
+    """The statements that the old and the new agents have signed for the resharing to one new group."""
 
     def __init__(self, vault: Vault, desired: RecoveryGroup) -> None:
         self._vault = vault
@@ -64,7 +64,10 @@ class Reshared:
         self._statements = current_revisions.read_statements(vault, statement_keys)
 
     def _read_taken(self, agent_id: str) -> dict[tuple[Place, str], _Taken]:
-        """What a new agent has signed for, by place and the digest of all shares' digests."""
+        """Return the digests of the shares that a new agent has signed for.
+
+        The dictionary key is the recorded group that is replaced, and the digest of the whole set of new shares.
+        """
         agent = self._agents[agent_id]
         accepted: dict[tuple[Place, str], _Taken] = {}
         # The prover's takeovers are stored at paths.succession.
@@ -75,7 +78,7 @@ class Reshared:
         return accepted
 
     def add_signers(self, revisions: Iterable[Record]) -> None:
-        """Look at what the agents of the old groups have said and handed over."""
+        """Read the approvals and handovers that the old agents of these revisions have signed for the new group."""
         signer_ids: set[str] = set()
         for revision in revisions:
             for group in self._list_old(revision):
@@ -89,14 +92,19 @@ class Reshared:
             self._statements.update(current_revisions.read_statements(self._vault, unread))
 
     def is_concerned(self, revision: Record) -> bool:
-        """Whether a revision has a group that the new one replaces."""
+        """Return whether a revision has a recovery group that the new group is to replace."""
         return bool(self._list_old(revision))
 
     def _list_old(self, revision: Record) -> list[RecordedGroup]:
+        """Return the revision's recovery groups that the new group is to replace."""
         return [group for group in revision.groups if successions.is_concerned(group, "", self._wanted)]
 
     def replace(self, revision: Record) -> tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]:
-        """The groups with the new one in its place, if everybody has signed who must; and its shares."""
+        """Replace a revision's old recovery group with the new one, if all required agents have signed.
+
+        Returns:
+            The resulting groups, and the new agents' encrypted shares by vault path.
+        """
         old_groups = self._list_old(revision)
         objects: dict[str, bytes] = {}
         groups = []
@@ -108,6 +116,7 @@ class Reshared:
         return tuple(groups), objects
 
     def _succeed(self, revision: Record, old_group: RecordedGroup, objects: dict[str, bytes]) -> RecordedGroup:
+        """Return the new group and add its shares to ``objects``; or return the old group if a signature is missing."""
         group_ref = (revision.key_id, revision.number, old_group.name)
         for new_group in successions.list_agreed(old_group, self._group_id, self._statements):  # 1
             if replace(new_group, prover_id="", prover_layer=b"") != self._wanted:
@@ -141,7 +150,7 @@ class Reshared:
     def _find_share(
         self, agent_id: str, group_ref: Place, set_digest: str, old_group: RecordedGroup
     ) -> _AcceptedShare | None:
-        """The digest of the share that a new agent has signed for, and the sealed share, if it was handed over."""
+        """Return the share that a new agent has signed for, or None unless an old agent has signed its handover."""
         digests = self._taken[agent_id].get((group_ref, set_digest))
         if digests is None:
             return None
@@ -156,6 +165,11 @@ class Reshared:
         return None
 
     def _name_agent(self, accepted: _AcceptedShare, is_wrapped: bool, objects: dict[str, bytes]) -> RecordedAgent:
+        """Add a new agent's encrypted share to ``objects``, and return that agent's entry for the archive record.
+
+        Args:
+            is_wrapped: Whether the key is from a token, so that the entry needs the agent's wrapping certificate.
+        """
         share = accepted.share
         objects[new_revisions.get_share_path(accepted.agent_id, share)] = share.message
         agent = self._agents[accepted.agent_id]

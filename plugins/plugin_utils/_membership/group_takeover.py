@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What waits in the vault for an agent of a new group.
+"""Find the new shares that wait in the vault for an agent of a new recovery group.
 
-What it has taken over before is left out, so a run that was ended goes on where it was.
+Shares that the agent has already accepted are left out, so an interrupted run resumes where it stopped.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def find_awaited(
     vault: Vault, own_id: str, new_groups: Iterable[NewGroup], group_refs: set[Place], old_ids: set[str]
 ) -> AwaitedAgents:
-    """Names of the other agents of the newest group whose takeover is missing; and a warning for the prover, if any."""
+    """Return the names of the other agents who have not yet accepted their shares from the latest resharing.
+
+    The result has a warning if this agent verifies the new shares, and should therefore have waited for the others.
+    """
     statement_keys: set[tuple[str, str]] = set()
     for new_group in new_groups:
         statement_keys.update((new_group.agent_id, agent_id) for agent_id in old_ids)
@@ -47,7 +50,11 @@ def find_awaited(
 
 
 def find_places(vault: Vault, name: str) -> tuple[set[Place], set[str]]:
-    """The places in use of all groups of this name, and the IDs of all agents that such a group has had."""
+    """Search all archive records for the recovery groups with this name.
+
+    Returns:
+        References to the groups in the revisions in use, and the IDs of all agents whom such a group has ever had.
+    """
     group_refs: set[Place] = set()
     agent_ids: set[str] = set()
     for valid, in_use in current_revisions.walk_present(vault):
@@ -59,16 +66,20 @@ def find_places(vault: Vault, name: str) -> tuple[set[Place], set[str]]:
 
 
 def _list_groups(revisions: Sound, name: str) -> Iterator[tuple[Place, RecordedGroup]]:
+    """Yield each recovery group with this name in the revisions, with its key ID, revision number and name."""
     for group_ref, group in handovers.list_groups(revisions):
         if group.name == name:
             yield group_ref, group
 
 
 class Inbox:
-    """What this agent gets as one of a new group.
+    """The statements and shares in the vault for one agent of a new recovery group.
 
     Attributes:
-        path_of: where its takeovers are. Those of the prover say who follows whom.
+        path_of: Builds the vault paths of the agent's takeovers. The prover's are stored with the succession
+            statements, because they decide whether the new group replaces the old one.
+        taken_places: The recorded groups for which the agent had already accepted a new share.
+        statements: The old agents' approvals of the new group in base64, by agent ID.
     """
 
     def __init__(self, vault: Vault, own_id: str, new_group: NewGroup, old_ids: set[str]) -> None:
@@ -94,7 +105,11 @@ class Inbox:
             self.statements[agent_id] = [canonical.encode(envelope) for envelope in envelopes]
 
     def walk_waiting(self, group_refs: set[Place]) -> Iterator[tuple[bytes, list[Place]]]:
-        """Handovers that have something for this agent, and of what."""
+        """Yield each handover with shares that the agent has yet to accept, and the groups that those shares are for.
+
+        Args:
+            group_refs: The recorded groups to consider.
+        """
         for signer_id in sorted(self._old_ids):
             stored = handovers.walk_handovers(self._vault, paths.handover, self.own_id, signer_id)
             for _path, envelope, handover in stored:
@@ -108,5 +123,5 @@ class Inbox:
                     yield envelope, pending
 
     def read_released(self, group_refs: list[Place]) -> dict[str, list[str]]:
-        """By agent the statements that have shares of these places for the prover."""
+        """Return the statements that release shares of these groups to this agent, in base64, by signer ID."""
         return self._released.read_encoded(group_refs)

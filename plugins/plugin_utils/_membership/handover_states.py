@@ -2,12 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Whether the handover to a new agent is pending or was declined (docs/formats.md, "Absent and new agents").
+"""Track whether the handover to a new agent is pending or was declined (docs/formats.md, "Absent and new agents").
 
-Archiving a key again gives the inventory's agents shares of it, and no agent confirms that. So key_archive asks here
-first. The letters show the state, but an archiver's credential cannot read them, so the playbook agents also notes it.
+Archiving a key again gives the inventory's agents shares of it, without any agent's confirmation, so key_archive checks
+this state first. The state follows from the letters to the agents. An archiver's credential cannot read letters, so the
+playbook ``agents`` also stores the state as a note in the vault.
 
-A decline holds until the old agents have signed for the new agent after all. Withdrawing the letter does not end it.
+A decline remains in effect until the old agents have signed for the new agent after all, even if the letter is
+withdrawn.
 """
 
 from __future__ import annotations
@@ -30,20 +32,28 @@ PENDING = "pending"
 _CLOSED = "closed"
 _FORMAT = "keyops-handover-state/1"
 _MEMBERS = ("agent_id", "state", "detail")
-#: The steps that are asked only after the old agents have signed.
+#: The steps that are requested only after the old agents have signed.
 _TAKING_STEPS = ("take_over", "take_new_shares")
 
 
 @dataclass(frozen=True)
 class HandoverState:
-    """``state`` is ``pending``, ``declined`` or ``closed``; ``detail`` names who has declined, and why."""
+    """The state of the handover to one new agent.
+
+    Attributes:
+        state: ``pending``, ``declined`` or ``closed``.
+        detail: Who has declined, and why.
+    """
 
     state: str = _CLOSED
     detail: str = ""
 
 
 def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
-    """Return the state of each of these agents, from the letters if the credential can read them."""
+    """Return whether the handover to each of these agents is pending, declined or closed.
+
+    The stored state is updated from the open letters to the agents, if the credential can read them.
+    """
     if not agent_ids:
         return {}
     stored = read_notes(vault, agent_ids)
@@ -59,11 +69,11 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
 
 
 def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], holders: Collection[str]) -> None:
-    """Note the changes in the states of today's agents.
+    """Store the handover state of each of the inventory's agents, if it has changed.
 
     Args:
-        incoming: those to whom a change is to give shares.
-        holders: those who have shares. If they are not incoming, nothing is left to hand over to them.
+        incoming: The agents who are to receive shares through a change of agents.
+        holders: The agents who have shares. Unless they are also incoming, their handover is closed.
     """
     letters = mailbox.read_open(vault)
     for agent_id, previous in read_notes(vault, agent_ids).items():
@@ -80,11 +90,12 @@ def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], 
 
 
 def _append(vault: Vault, agent_id: str, content: bytes) -> None:
+    """Append an entry to the history of the agent's handover state in the vault."""
     numbered.add(vault, paths.handover_state, {agent_id: lambda _number: content})
 
 
 def read_notes(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
-    """Return the state of each of these agents as the playbook agents last noted it."""
+    """Return each agent's handover state as the playbook ``agents`` last stored it; by default it is closed."""
     states = {}
     for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
         note = notes.load(contents[-1], _FORMAT, _MEMBERS) if contents else None
@@ -96,6 +107,7 @@ def read_notes(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverStat
 
 
 def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> HandoverState:
+    """Derive the state of one handover from its previous state, and from the open letters to agents about it."""
     for sent in letters:
         if sent.answer and sent.state == DECLINED:
             return HandoverState(DECLINED, f"{sent.letter.to.name}: {sent.answer.reason}")
@@ -109,7 +121,7 @@ def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> Handove
 
 
 def _select(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
-    """Return the letters of the changes that give this agent shares."""
+    """Return the letters (messages to recovery agents) about changes that give this agent shares."""
     selected = []
     for sent in letters:
         if any(_read_agent_id(new.encryption_certificate) == agent_id for new in sent.letter.step.new_agents):
@@ -118,6 +130,7 @@ def _select(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
 
 
 def _read_agent_id(certificate: str) -> str | None:
+    """Return the agent ID for an encryption certificate in PEM, or None if the certificate cannot be read."""
     try:
         der = agent_certificate.read_certificate(certificate, "encryption_certificate", None)
         return key_id_of_certificate(der)

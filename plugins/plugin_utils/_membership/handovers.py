@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What agents have handed over and taken over, in the vault: numbered objects below ``approvals/``.
+"""Read and store the agents' handover and takeover statements, which are numbered objects below ``approvals/``.
 
-Agents write them, and nothing here believes them: who signed is compared with records, or with the inventory.
+Agents write these objects, so nothing here trusts them: signers are compared with the records or with the inventory.
 """
 
 from __future__ import annotations
@@ -38,24 +38,26 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: From two agent IDs, of who gets something and of who signs it, and a number to the path.
+#: Builds a vault path from the ID of the receiving agent (or predecessor), the signer's ID and a sequence number.
 PathOf = Callable[[str, str, int], str]
 
 
 def read_takeovers(vault: Vault, predecessor_id: str, agent_id: str, path_of: PathOf = paths.takeover) -> list[bytes]:
-    """The envelopes of what this agent has taken over from this predecessor, or as an agent of this new group.
+    """Return the unverified envelopes in which an agent has accepted shares from a predecessor, or in a new group.
 
     Args:
-        path_of: ``paths.succession`` for who proves the shares of a new group.
+        predecessor_id: The departing agent's ID, or the group ID of the new group.
+        path_of: ``paths.succession`` for the agent who verifies the shares of a new group.
     """
     return numbered.read(vault, _make_path(path_of, agent_id), [predecessor_id])[predecessor_id]
 
 
 def walk_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str) -> Iterator[tuple[str, bytes, Handover]]:
-    """Path, envelope and unverified content of what an agent has handed to another one.
+    """Yield the vault path, envelope and unverified content of each handover from one agent to another.
 
     Args:
-        path_of: ``paths.handover`` for a successor, ``paths.replacement`` for who works out a lost agent's shares.
+        path_of: ``paths.handover`` for shares that the receiving agent keeps; ``paths.replacement`` for shares that are
+            released to compute or verify other shares.
     """
     for path, envelope in thinned_series.walk(vault, _name_series(path_of, to_id, signer_id)):
         with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
@@ -78,9 +80,9 @@ def find_sent_groups(
 
 
 def add_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str, envelopes: Sequence[bytes]) -> None:
-    """Store what this agent hands over, as sign_handover has made it.
+    """Store an agent's signed handover statements, as ``sign_handover`` has returned them.
 
-    The statement that has no share comes first: shares without it would never count.
+    The statement without shares, which names the successor, is stored first: without it the shares would never count.
     """
     succession, *envelopes_with_shares = envelopes
     successor_id = Handover.read_unverified(succession).successor.agent_id
@@ -95,14 +97,16 @@ def add_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str, env
 
 
 def _name_series(path_of: PathOf, to_id: str, signer_id: str) -> str:
+    """Return the vault prefix of the numbered handovers from one agent to another."""
     return path_of(to_id, signer_id, 1)[:-1]
 
 
 def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_id: str) -> None:
-    """Store what this agent has signed for others, as ``OutgoingShares.sign`` returned it.
+    """Store the share releases and handovers that an agent has signed, as ``OutgoingShares.sign`` has returned them.
 
     Args:
-        last_id: who gets its shares behind all others: what it has, they have, too, also when this is killed.
+        last_id: The agent whose handovers are stored last. If that agent has a share, all others have theirs, even
+            after an interrupted run.
     """
     for to_id, texts in relay["releases"].items():
         envelopes = [canonical.decode(text) for text in texts]
@@ -114,6 +118,7 @@ def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_i
 
 
 def _read_word(envelope: bytes) -> successions.Word | None:
+    """Return a handover without its shares, or None if it is malformed. The signature is not verified."""
     try:
         handover = Handover.read_unverified(envelope)
     except FormatError:
@@ -124,23 +129,25 @@ def _read_word(envelope: bytes) -> successions.Word | None:
 def add_takeovers(
     vault: Vault, predecessor_id: str, agent_id: str, envelopes: Iterable[bytes], path_of: PathOf = paths.takeover
 ) -> None:
-    """Store what this agent takes over; the arguments are those of ``read_takeovers``."""
+    """Store the signed statements in which an agent accepts shares. See ``read_takeovers`` for the arguments."""
     for envelope in envelopes:
         numbered.add(vault, _make_path(path_of, agent_id), {predecessor_id: _return(envelope)})
 
 
 def _make_path(path_of: PathOf, signer_id: str) -> numbered.PathOf:
+    """Return a function that builds the vault paths of this signer's numbered statements."""
     return lambda other_id, number: path_of(other_id, signer_id, number)
 
 
 def _return(envelope: bytes) -> Callable[[int], bytes]:
+    """Return a content callback for ``numbered.add`` that gives the same envelope for any sequence number."""
     return lambda _number: envelope
 
 
 def walk_taken(
     vault: Vault, predecessor_id: str, agent_id: str, path_of: PathOf = paths.takeover
 ) -> Iterator[TakenShare]:
-    """The shares in those takeovers, unverified."""
+    """Yield the shares that an agent has accepted from a predecessor or in a new group, without checking signatures."""
     envelopes = read_takeovers(vault, predecessor_id, agent_id, path_of)
     for takeover in Takeover.list_unverified(envelopes):
         yield from takeover.shares
@@ -149,14 +156,14 @@ def walk_taken(
 def walk_signed_for(
     vault: Vault, predecessor_id: str, agent: RecordedAgent | RecoveryAgent, *series: PathOf
 ) -> Iterator[TakenShare]:
-    """The shares in an agent's verified takeovers."""
+    """Yield the shares that an agent has accepted from a predecessor or in a new group, with a valid signature."""
     for path_of in series:
         envelopes = read_takeovers(vault, predecessor_id, agent.agent_id, path_of)
         yield from list_verified_shares(envelopes, agent.signing_certificate, agent.agent_id, predecessor_id)
 
 
 def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:
-    """Every group of these revisions."""
+    """Yield every recovery group of these revisions, with its key ID, revision number and name."""
     for key_id, series in revisions.items():
         for revision in series:
             for group in revision.groups:
@@ -164,7 +171,7 @@ def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:
 
 
 def colleagues_of(revisions: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:
-    """The IDs of all agents in the groups of an agent, and its own."""
+    """Return the IDs of all members of this agent's recovery groups in these revisions, including the agent's own."""
     member_ids: set[str] = set()
     for series in revisions.values():
         for revision in series:
@@ -181,10 +188,12 @@ def get_signer_id(path: str) -> str:
 
 
 class HandedOver:
-    """Finds the shares that agents have handed to one agent, unverified. The large statements stay in the vault.
+    """An index of the unverified shares that other agents have sent to one agent.
+
+    The statements are large, so only their vault paths are kept in memory.
 
     Args:
-        path_of: as for ``walk_handovers``.
+        path_of: As for ``walk_handovers``.
     """
 
     def __init__(self, vault: Vault, path_of: PathOf, to_id: str) -> None:
@@ -193,11 +202,11 @@ class HandedOver:
         self._to_id = to_id
         self._signers: set[str] = set()
         self._paths: dict[Place, list[str]] = {}
-        # Keys are asked for in the order in which their shares were handed over.
+        # A small cache suffices, because keys are looked up in the order in which their shares were handed over.
         self._open = lru_cache(maxsize=4)(self._read)
 
     def add_signers(self, signer_ids: Iterable[str]) -> None:
-        """Look at what these agents have handed over, too."""
+        """Add the handovers from these agents to the index."""
         for signer_id in set(signer_ids) - self._signers:
             self._signers.add(signer_id)
             for path, _envelope, handover in walk_handovers(self._vault, self._path_of, self._to_id, signer_id):
@@ -205,13 +214,13 @@ class HandedOver:
                     self._paths.setdefault(share.place, []).append(path)
 
     def find(self, group_ref: Place) -> Iterator[tuple[str, bytes, HandedShare]]:
-        """Each share of this place, with the signer's ID and the statement."""
+        """Yield the signer's ID, the envelope and the encrypted share of each handover for one recorded group."""
         for path in self._paths.get(group_ref, ()):
             envelope, shares = self._open(path)
             yield get_signer_id(path), envelope, shares[group_ref]
 
     def read(self, group_refs: Iterable[Place]) -> dict[str, list[bytes]]:
-        """By signer the statements that have shares of these places."""
+        """Return, by signer ID, the envelopes of the handovers that contain shares of these recorded groups."""
         statements: dict[str, list[bytes]] = {}
         visited = set()
         for group_ref in group_refs:
@@ -231,6 +240,7 @@ class HandedOver:
         return encoded
 
     def _read(self, path: str) -> tuple[bytes, dict[Place, HandedShare]]:
+        """Read one handover from the vault, and return its envelope and its shares by recorded group."""
         envelope = self._vault.read([path])[path]
         handover = Handover.read_unverified(envelope)
         return envelope, {share.place: share for share in handover.shares}

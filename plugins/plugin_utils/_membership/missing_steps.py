@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Why a change of agents is not complete: who has to do what, as far as the vault shows it.
+"""Explain why a change of recovery agents is incomplete: who must do what next, according to the vault.
 
-Only to tell people what comes next: nothing here is verified, and nothing is stored because of it.
+The results are only for messages to people. Nothing here is verified, and nothing is stored because of it.
 """
 
 from __future__ import annotations
@@ -30,10 +30,11 @@ _MERGE = (
 
 
 def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Row]) -> str:
-    """What is missing before a new group takes the place of an old one.
+    """Return a message about what must happen before a new recovery group can replace the old one.
 
     Args:
-        missing: the rows of the revisions that have the old group.
+        names: The agents' names by ID.
+        missing: The result rows of the revisions that still have the old group.
     """
     group_refs = {(row["key_id"], row["record"], group) for row in missing}
     statements = read_about(vault, names, group_id)
@@ -59,11 +60,12 @@ def explain_agent(
     successor_ids: Collection[str],
     missing: Iterable[Row],
 ) -> str:
-    """What is missing before a successor takes the place of an agent.
+    """Return a message about what must happen before a successor can replace the departing agent ``name``.
 
     Args:
-        successor_ids: of all agents in ``recovery_groups``.
-        missing: the rows of the revisions that have the agent.
+        names: The agents' names by ID.
+        successor_ids: The IDs of all agents in ``recovery_groups``.
+        missing: The result rows of the revisions that still have the departing agent.
     """
     try:
         statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
@@ -106,7 +108,7 @@ def explain_agent(
 def explain_nothing_handed(
     vault: Vault, names: Mapping[str, str], name: str, departing_ids: Collection[str], successor_id: str
 ) -> str:
-    """What must happen before a successor can take anything over."""
+    """Return a message about what must happen before a successor receives any shares of the agent ``name``."""
     about_successor = _read(read_about(vault, names, successor_id))
     statements = _select_by_departing_agent(about_successor, departing_ids)
     released = _describe_released(statements, names)
@@ -126,7 +128,7 @@ def _select_by_departing_agent(
 
 
 def read_about(vault: Vault, signer_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
-    """The statements of these agents about a successor or a new group, each with its signer's ID."""
+    """Return the signer's ID and envelope of each statement by these agents about a successor or a new group."""
     return read_signed_statements(vault, {(successor_id, signer_id) for signer_id in signer_ids})
 
 
@@ -140,7 +142,7 @@ def read_signed_statements(vault: Vault, statement_keys: Iterable[Pair]) -> list
 
 
 def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
-    """Whether somebody has named a successor for one of these agents."""
+    """Return whether any statement in the vault names a successor for one of these agents."""
     try:
         return any(handover.agent_id in agent_ids for _signer_id, handover in _walk_statements(vault))
     except VaultForbidden:  # as in explain_agent
@@ -148,19 +150,20 @@ def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
 
 
 def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
-    """Who follows whom, and the ID of the agent who says so."""
+    """Yield the signer's ID and unverified content of each statement in the vault that names a successor."""
     objects = paging.walk_objects(vault, "approvals/succession/")
     return _read((handovers.get_signer_id(path), envelope) for path, envelope in objects)
 
 
 def _read(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
+    """Parse each envelope as an unverified handover and yield it with its signer's ID, skipping other statements."""
     for signer_id, envelope in statements:
         with contextlib.suppress(FormatError):  # a prover's takeover, or a malformed statement
             yield signer_id, Handover.read_unverified(envelope)
 
 
 def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mapping[str, str]) -> str:
-    """Who has released shares, and to whom; the sentence goes on with what that one must do."""
+    """Return the start of a sentence such as "A, B released shares to C, and C", or "" if no shares were released."""
     signers_by_recipient: dict[str, set[str]] = {}
     for signer_id, handover in statements:
         recipient = names.get(handover.recipient_id, "")
@@ -175,7 +178,7 @@ def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mappin
 
 
 def _is_waiting(vault: Vault, signer_id: str, succession: Handover, key_ids: Collection[str]) -> bool:
-    """Whether the successor has got shares of these keys, and has not taken them over."""
+    """Return whether the statement's successor was sent shares of these keys that they have not yet accepted."""
     successor_id = succession.successor.agent_id
     accepted = {share.place for share in handovers.walk_taken(vault, succession.agent_id, successor_id)}
     for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, successor_id, signer_id):
@@ -188,10 +191,10 @@ def _is_waiting(vault: Vault, signer_id: str, succession: Handover, key_ids: Col
 
 
 def find_maker(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] | None:
-    """Who has made the newest shares of a new group, by agent ID, and that group with its prover.
+    """Return the ID of the agent who last created shares for a new group, and that group; or None if no agent has.
 
     Args:
-        statements: what the old agents have said about the new group, with the ID of who said it.
+        statements: The old agents' statements about the new group, each with its signer's ID.
     """
     resharings: list[tuple[str, str, NewGroup]] = []
     for signer_id, envelope in statements:
@@ -206,7 +209,12 @@ def find_maker(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] 
 
 
 def list_awaited(vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[Place]) -> list[Successor]:
-    """Who has not taken over each share of these places that this agent has made; the prover last."""
+    """Return the new group's agents who have not accepted all their new shares. The verifying agent is listed last.
+
+    Args:
+        dealer_id: The ID of the old agent who created the shares.
+        group_refs: The recorded groups whose new shares count.
+    """
     awaited = []
     for agent in sorted(new_group.agents, key=lambda agent: agent.agent_id == new_group.prover_id):
         if _is_awaited(vault, new_group, dealer_id, group_refs, agent.agent_id):
@@ -217,6 +225,7 @@ def list_awaited(vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: 
 def _is_awaited(
     vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[Place], agent_id: str
 ) -> bool:
+    """Return whether a new agent has yet to accept a share that the dealer created for one of these recorded groups."""
     path_of = paths.succession if agent_id == new_group.prover_id else paths.takeover
     accepted = {share.share for share in handovers.walk_taken(vault, new_group.agent_id, agent_id, path_of)}
     for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, agent_id, dealer_id):
@@ -229,7 +238,11 @@ def _is_awaited(
 
 
 def describe_awaited(new_group: NewGroup, awaited: Iterable[Successor]) -> str:
-    """What the agents of a new group have to do; ``awaited`` is that of ``list_awaited``."""
+    """Return a message about which agents of a new group must still accept or verify their shares.
+
+    Args:
+        awaited: The result of ``list_awaited``.
+    """
     awaited = list(awaited)
     others = [agent.name for agent in awaited if agent != new_group.prover]
     steps = []

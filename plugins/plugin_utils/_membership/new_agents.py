@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds the agents to whom archiving would give shares of existing keys before their handover is complete."""
+"""Find the agents to whom archiving would give shares of existing keys before their handover is complete."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ class UnconfirmedAgents:
     """The new agents whose handover is not complete.
 
     Attributes:
-        declined: by agent ID, the cause and the remedy for each one whose handover was declined.
-        warnings: one for each of them, declined or pending.
+        declined: By agent ID, the cause and the remedy for each agent whose handover was declined.
+        warnings: One warning for each agent whose handover is pending or was declined.
     """
 
     declined: dict[str, str] = field(default_factory=dict)
@@ -32,7 +32,10 @@ class UnconfirmedAgents:
 
 
 def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysInVault) -> UnconfirmedAgents:
-    """Look up the handovers of the groups' agents who have no share of one of these keys."""
+    """Return the pending and declined handovers to the groups' agents who lack a share of one of these archived keys.
+
+    The result also warns about agents who already have shares although their handover was declined.
+    """
     names = {}
     for group in groups:
         for agent in group.agents:

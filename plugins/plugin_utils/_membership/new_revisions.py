@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""New revisions of records, with the same sealed key and other agents."""
+"""Plan new revisions of archive records that have the same sealed key, but other recovery agents."""
 
 from __future__ import annotations
 
@@ -23,12 +23,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 
 @dataclass(frozen=True)
 class Change:
-    """What changes in revisions.
+    """A change of recovery agents that is to be applied to the revisions of archive records.
 
     Attributes:
-        is_concerned: whether a revision is one of those that are to change.
-        replace: its new groups, the old ones where something is missing; and by their paths the shares that these need.
-        key_detail, detail: what the event says of each key, and of all.
+        is_concerned: Returns whether the change affects a revision.
+        replace: Returns a revision's new groups, and the encrypted shares that they need by vault path. A group stays
+            as it is if a statement or share is missing.
+        key_detail: The text for each key in the lifecycle event.
+        detail: The text of the lifecycle event as a whole.
     """
 
     is_concerned: Callable[[Record], bool]
@@ -40,7 +42,12 @@ class Change:
 def make_agent(
     agent: RecoveryAgent, wrapping_certificate: bytes, share_digest: str = "", share: str = ""
 ) -> RecordedAgent:
-    """An agent as a record names it."""
+    """Return the entry with which an archive record lists a recovery agent.
+
+    Args:
+        share_digest: The digest of the share's values.
+        share: The digest of the encrypted share.
+    """
     return RecordedAgent(
         name=agent.name,
         agent_id=agent.agent_id,
@@ -60,7 +67,12 @@ def get_share_path(agent_id: str, share: HandedShare) -> str:
 
 
 def plan(valid: Sound, in_use: Sound, change: Change) -> tuple[list[Row], list[Record], dict[str, bytes]]:
-    """A row for each revision that is concerned and not done yet; the new revisions; and their shares by path."""
+    """Compute the revisions and shares that a change of agents adds to the archive, without writing anything.
+
+    Returns:
+        A result row for each affected revision that was not completed earlier, the new revisions, and their encrypted
+        shares by vault path.
+    """
     rows: list[Row] = []
     revisions_to_add: list[Record] = []
     objects: dict[str, bytes] = {}
@@ -86,7 +98,7 @@ def plan(valid: Sound, in_use: Sound, change: Change) -> tuple[list[Row], list[R
 
 
 def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
-    """What a revision opens, and by which shares."""
+    """Return the digest of the sealed key and the names of all encrypted shares, by which revisions are compared."""
     names = [sealed_key]
     for group in groups:
         for agent in group.agents:
@@ -95,6 +107,7 @@ def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
 
 
 def _make_row(revision: Record, is_completed: bool) -> Row:
+    """Return the result row that reports whether the change of agents was completed for a revision."""
     return {
         "key_id": revision.key_id,
         "record": revision.number,

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The agents and groups that a vault's records have or had. It resolves the names that users type to agent IDs.
+"""Resolve the agent and group names that users type, using all valid revisions of the vault's archive records.
 
-A name is a label: an agent who enrols again has two IDs under one name, and a renamed agent has one ID under two.
+A name is only a label: an agent who enrols again has two IDs under one name, and a renamed agent has one ID under two.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 class Members:
-    """The result of one pass over the records; ``names`` has a name for each agent ID."""
+    """The current and former agents and groups, from one pass over the records. ``names`` maps agent IDs to names."""
 
     def __init__(self, vault: Vault) -> None:
         self.names: dict[str, str] = {}
@@ -33,7 +33,7 @@ class Members:
                     self._ids.setdefault(agent.name, set()).add(agent.agent_id)
 
     def resolve(self, option: str, label: str) -> set[str]:
-        """The IDs for a name or an agent ID; raises AgentUnknown with the nearest match."""
+        """Return the agent IDs that a name or agent ID refers to, or raise AgentUnknown with the nearest match."""
         if label in self.names:
             return {label}
         if label not in self._ids:
@@ -42,7 +42,7 @@ class Members:
         return set(self._ids[label])
 
     def require_own(self, name: str, own_id: str) -> None:
-        """Raise AgentUnknown unless a record has the keys on this machine under this name."""
+        """Raise AgentUnknown unless an archive record lists this machine's agent ID under this name."""
         if own_id in self.resolve("agent", name):
             return
         if own_id in self.names:
@@ -53,13 +53,13 @@ class Members:
         )
 
     def require_group(self, option: str, name: str) -> None:
-        """Raise AgentUnknown, with the nearest match, unless a record has this group."""
+        """Raise AgentUnknown, with the nearest match, unless an archive record has a recovery group with this name."""
         if name not in self._groups:
             raise AgentUnknown(f"{option}: no record in this vault names a group {name!r}{suggest(name, self._groups)}")
 
 
 def require_agent(name: str, recorded: Collection[str]) -> None:
-    """Raise AgentUnknown, with the nearest name, if the records have agents and none of this name."""
+    """Raise AgentUnknown, with the nearest match, if there are recorded agent names and this is not one of them."""
     if recorded and name not in recorded:
         raise AgentUnknown(
             f"agent: the records of these keys do not name an agent {name!r}{suggest(name, recorded)}; use your name "

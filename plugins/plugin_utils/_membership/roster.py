@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Today's recovery agents: those of the inventory, with their last proofs. An agent is a pair of keys, not a name."""
+"""List the current recovery agents: those of the inventory, with their latest proofs of share decryption.
+
+An agent is identified by their encryption and signing keys, not by their name.
+"""
 
 from __future__ import annotations
 
@@ -40,14 +43,15 @@ _DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["thr
 
 @dataclass(frozen=True)
 class Agent:
-    """One of today's agents.
+    """One current recovery agent.
 
     Attributes:
-        groups: names of the recovery groups that list them.
-        expires: when the first of their encryption and signing certificates expires.
-        proof: their last proof, passed or failed.
-        is_proven: it passed, is recent, and they are neither lost nor absent.
-        absence: the state in the vault's note against them (absences.py), unless their proof cancels it.
+        signer_id: The key ID of the agent's signing key.
+        groups: The names of the recovery groups that list the agent.
+        expires: The earlier expiry of the agent's encryption and signing certificates.
+        proof: The agent's latest proof, passed or failed.
+        is_proven: Whether that proof passed and is recent, and the agent is neither lost nor absent.
+        absence: The state in the vault's absence note (absences.py), unless the agent's proof cancels it.
     """
 
     name: str
@@ -63,14 +67,14 @@ class Agent:
 
     @property
     def can_approve(self) -> bool:
-        """Whether nothing is known against their keys."""
+        """Whether the agent's keys presumably work: they are not reported as lost, and the last proof did not fail."""
         if self.is_lost:
             return False
         return self.proof is None or not self.proof.failed
 
 
 class Roster:
-    """The agents, by their keys; ``problems`` names those of the inventory whose certificates cannot be read."""
+    """The current recovery agents. ``problems`` has a message for each agent whose certificates cannot be read."""
 
     def __init__(
         self,
@@ -90,25 +94,28 @@ class Roster:
         self._by_keys = {(agent.agent_id, agent.signer_id): agent for agent in self.agents}
 
     def find(self, recorded: RecordedAgent) -> Agent | None:
-        """The agent who has both keys that a record names."""
+        """Return the current agent who has both the encryption and the signing key of a recorded agent, or None."""
         return self._by_keys.get((recorded.agent_id, _read_key_id(recorded.signing_certificate)))
 
     def is_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
-        """Return whether the inventory reports a current or former agent as lost, or their last proof failed."""
+        """Return whether a current or former agent is reported as lost, or has last failed to decrypt their shares."""
         agent = self.find(recorded)
         if agent is not None:
             return not agent.can_approve
         return (group_name, recorded.name) in self._lost_names
 
     def is_reported_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
-        """Return whether the inventory itself reports the agent as lost. A forged record can make a proof fail."""
+        """Return whether the inventory itself reports the agent as lost.
+
+        A failed proof of share decryption does not count here, because a forged record can cause one.
+        """
         agent = self.find(recorded)
         if agent is not None:
             return agent.is_lost
         return self.is_lost(group_name, recorded)
 
     def has_threshold(self, group: RecordedGroup) -> bool:
-        """Return whether the inventory has a group of this name whose threshold is not higher."""
+        """Return whether a recorded group has at least the threshold of a group with the same name in the inventory."""
         for option in self._recovery_groups:
             if str(option.get("name")) != group.name:
                 continue
@@ -117,7 +124,7 @@ class Roster:
         return False
 
     def exclude_absent(self) -> Roster:
-        """Return the roster in which the agents whom the vault records as absent count as lost."""
+        """Return a copy of the list of agents in which those whom the vault records as absent count as lost."""
         agents = []
         for agent in self.agents:
             if agent.absence:
@@ -130,13 +137,15 @@ class Roster:
 def read_roster(
     vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()
 ) -> Roster:
-    """The agents of the option ``recovery_groups``. Expired certificates and repeated groups are accepted.
+    """Return the agents of ``recovery_groups``, with their proofs of share decryption and absences from the vault.
+
+    Expired certificates and repeated groups are accepted.
 
     Args:
-        archived: the revisions of each key. Without groups, the agents of the newest ones are taken for today's.
+        archived: The revisions of each key. If there are no groups, the agents of the latest revisions are used.
 
     Raises:
-        RecoveryGroupError: ``lost`` names somebody who is not in the group.
+        RecoveryGroupError: ``lost`` names an agent who is not in the group.
     """
     listed = list_roster(recovery_groups, archived)
     absent = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
@@ -145,7 +154,10 @@ def read_roster(
 
 
 def list_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()) -> Roster:
-    """Return the agents as ``read_roster`` does, but without anything that the vault knows about them."""
+    """Return the agents of ``recovery_groups``, or else of each key's latest revision, without reading the vault.
+
+    An agent who is listed several times with the same keys is returned once, with all their groups.
+    """
     problems: list[str] = []
     source = _list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived)
     listed = list(source)
@@ -166,12 +178,14 @@ def list_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable
 
 
 def _list_lost_names(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
+    """Yield the group name and agent name for each entry of the groups' option ``lost``."""
     for group in recovery_groups:
         for name in groups.list_lost_names(group):
             yield str(group.get("name")), name
 
 
 def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
+    """Return the agent with their latest proof of share decryption, and their absence unless the proof cancels it."""
     proofs = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate})
     proof = proofs.get(agent.agent_id)
     state = None
@@ -182,6 +196,7 @@ def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> 
 
 
 def _list_configured(recovery_groups: Sequence[Mapping[str, Any]], problems: list[str]) -> Iterator[Agent]:
+    """Yield the agents of ``recovery_groups``. Skip any with an unreadable certificate, and add it to ``problems``."""
     for group in recovery_groups:
         lost_names = groups.read_lost(group)
         for option in group.get("agents") or ():
@@ -204,6 +219,7 @@ def _read_certificate(option: Mapping[str, Any], member: str, where: str) -> byt
 
 
 def _list_recorded(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
+    """Yield the agents of each key's latest revision once per group, unless their signing certificate is unusable."""
     distinct: dict[tuple[str, str, bytes, bytes], None] = {}  # an ordered set
     for revisions in archived:
         if not revisions:
@@ -220,6 +236,7 @@ def _list_recorded(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
 
 
 def _make_agent(name: str, group_name: str, encryption_certificate: bytes, signing_certificate: bytes) -> Agent:
+    """Return an agent of one recovery group, with the key IDs and the expiry taken from their DER certificates."""
     expires = min(read_not_after(encryption_certificate), read_not_after(signing_certificate))
     return Agent(
         name=name,
@@ -233,7 +250,7 @@ def _make_agent(name: str, group_name: str, encryption_certificate: bytes, signi
 
 @functools.lru_cache(maxsize=1024)  # every record names the same few agents
 def _read_key_id(certificate: bytes) -> str:
-    """Empty for a certificate with which nothing can be verified: it matches no agent."""
+    """Return a certificate's key ID, or an empty string, which matches no agent, if its public key cannot be loaded."""
     try:
         public_keys.load_of_certificate(certificate)
         return identity.key_id_of_certificate(certificate)
@@ -242,7 +259,7 @@ def _read_key_id(certificate: bytes) -> str:
 
 
 def read_not_after(der: bytes) -> datetime.datetime:
-    """When a certificate expires; one that cannot be read counts as expired."""
+    """Return when a certificate expires. A certificate that cannot be read counts as having expired in 1970."""
     try:
         return agent_certificate.read_moment(x509.load_der_x509_certificate(der), "not_valid_after")
     except (ValueError, TypeError, x509.InvalidVersion):

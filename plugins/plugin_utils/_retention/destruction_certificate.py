@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A signed certificate of destruction: which keys, by whose decision, and where copies may still be.
+"""Build a certificate of destruction: which keys were destroyed, by which decision, and where copies may remain.
 
-Copies are what the event log knows of: deposits with escrow agencies, vaults that this one has moved from, and files
-that agents have worked with. Nobody tells the vault of its backups, and the certificate says so.
+The listed copies are those in the event log: deposits with escrow agencies, vaults that this one was migrated from, and
+files that agents have worked with. The vault does not know of its backups, and the certificate states this.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _BACKUPS = "backups and snapshots of the vault, which it does not know of, and t
 
 
 class _RemainingObjects(TypedDict):
-    """The vault addresses of what remains of a destroyed key."""
+    """The vault paths of the objects that remain of a destroyed key."""
 
     key_id: str
     records: list[str]
@@ -43,7 +43,7 @@ class _RemainingObjects(TypedDict):
 
 
 def check_path(path: str, decision_id: str) -> None:
-    """Raise OptionError if the certificate of this decision cannot be written there."""
+    """Raise OptionError unless the directory is writable, and any existing file is this decision's certificate."""
     if not os.access(os.path.dirname(path), os.W_OK | os.X_OK):
         raise OptionError(f"certificate: the directory of {path} is missing or not writable")
     if os.path.exists(path) and not any(each.decision_id == decision_id for each in _read_existing(path)):
@@ -53,7 +53,10 @@ def check_path(path: str, decision_id: str) -> None:
 
 
 def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]) -> Destruction | None:
-    """The certificate about the keys whose archive is gone; None without such keys, or if the file lists them."""
+    """Return an unsigned certificate of destruction for the keys in these rows whose archive is destroyed.
+
+    Return None if there are no such keys, or if the certificate at ``path`` already lists exactly these keys.
+    """
     key_ids = []
     keys = []
     for row in rows:
@@ -84,6 +87,7 @@ def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]
 
 
 def _list_remaining(vault: Vault, key_ids: list[str]) -> list[_RemainingObjects]:
+    """Return, for each destroyed key, the vault paths of its records and of the statements that contain its shares."""
     statement_paths = layer_coverage.find_holding(vault, set(key_ids))
     remaining: list[_RemainingObjects] = []
     for key_id, revisions in records.walk(vault, key_ids).items():
@@ -94,6 +98,7 @@ def _list_remaining(vault: Vault, key_ids: list[str]) -> list[_RemainingObjects]
 
 
 def _read_existing(path: str) -> Iterator[Destruction]:
+    """Yield the certificate of destruction in this file, unverified, or nothing if the file is missing or has none."""
     existing = safe_files.read_existing(path, 100 * 1024 * 1024)
     envelopes = [existing.content] if existing else []
     return Destruction.list_unverified(envelopes)

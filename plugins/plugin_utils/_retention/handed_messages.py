@@ -1,7 +1,7 @@
-"""Statements in which agents have handed shares over without a post-quantum layer.
+"""Find the handover and release statements that contain encrypted shares, by default without a post-quantum layer.
 
-They are needed until another agent has the place that each of their shares is about. Who follows whom is in statements
-without shares, which stay (handovers.py).
+Such a statement is needed until the change of agents is complete for each of its shares. The succession itself is
+recorded in statements without shares, which are kept (handovers.py).
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import r
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Key ID, number of the revision, name of the group, and ID of the agent who leaves or is lost; empty: the whole group.
+#: A reference to the agent whom a handover replaces in one recorded group: the key ID, the revision number, the group
+#: name, and the ID of the departing or lost agent. The ID is empty if the whole group is replaced.
 Seat = tuple[str, int, str, str]
 
 _FOLDERS = ("approvals/handover/", "approvals/replacement/")
@@ -28,11 +29,11 @@ _WHOLE_GROUP = ""
 
 @dataclass(frozen=True)
 class Handed:
-    """What such a statement has.
+    """A summary of one statement that contains encrypted shares.
 
     Attributes:
-        seats: the places that it is about.
-        copies: digests of the shares that are for good whose they are now.
+        seats: The recorded agents or groups that the shares are to replace.
+        copies: The digests of its shares without a post-quantum layer, if the receiving agent keeps them.
     """
 
     seats: frozenset[Seat]
@@ -40,9 +41,12 @@ class Handed:
 
 
 def read(vault: Vault, with_layer: bool) -> dict[str, Handed]:
-    """Each such statement by its path; ``with_layer`` adds those whose shares have the layer.
+    """Return, by vault path, a summary of each handover or release that contains shares without a post-quantum layer.
 
-    The places of retired revisions are left out, because nobody needs their shares.
+    Shares of retired revisions are left out, because they are no longer needed.
+
+    Args:
+        with_layer: Whether to include statements whose shares all have the post-quantum layer.
     """
     statements = _read_all(vault, with_layer)
     revisions: set[tuple[str, int]] = set()
@@ -59,7 +63,7 @@ def read(vault: Vault, with_layer: bool) -> dict[str, Handed]:
 
 
 def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
-    """Return the paths of the statements whose shares all belong to these revisions, or to retired ones."""
+    """Return the paths of the handovers and releases whose shares all belong to these revisions or to retired ones."""
     retiring_revisions = {(revision.key_id, revision.number) for revision in retiring}
     other_revisions_by_path = {}
     all_other_revisions: set[tuple[str, int]] = set()
@@ -79,6 +83,11 @@ def _list_revisions(statement: Handed) -> set[tuple[str, int]]:
 
 
 def _read_all(vault: Vault, with_layer: bool) -> dict[str, Handed]:
+    """Summarize the handovers and releases that contain shares, by vault path, including those of retired revisions.
+
+    Args:
+        with_layer: Whether to include statements whose shares all have the post-quantum layer.
+    """
     statements: dict[str, Handed] = {}
     for prefix in _FOLDERS:
         for path, envelope in paging.walk_objects(vault, prefix):
@@ -103,10 +112,10 @@ def _summarize(handover: Handover) -> Handed:
 
 
 def list_taken(revision: Record, replaced_paths: Set[str]) -> Iterator[Seat]:
-    """The places of a revision that others have now.
+    """Yield a reference to each agent of a revision whose share was replaced, and to each group where all were.
 
     Args:
-        replaced: paths of the shares that others have replaced.
+        replaced_paths: The vault paths of the replaced shares.
     """
     for group in revision.groups:
         replaced = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) in replaced_paths]
@@ -117,7 +126,7 @@ def list_taken(revision: Record, replaced_paths: Set[str]) -> Iterator[Seat]:
 
 
 def list_seated(revision: Record, members: Set[Seat]) -> Iterator[RecordedAgent]:
-    """The agents of a revision whose places, or whose whole group's, are among these."""
+    """Yield the agents of a revision to whom ``members`` refers, individually or through their whole group."""
     for group in revision.groups:
         has_whole_group = (revision.key_id, revision.number, group.name, _WHOLE_GROUP) in members
         for agent in group.agents:

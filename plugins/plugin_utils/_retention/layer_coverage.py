@@ -1,8 +1,10 @@
-"""Which archived keys are safe when RSA and ECDH fall: those whose shares have the post-quantum layer.
+"""Determine which archived keys stay safe if RSA and ECDH are broken: those whose shares have the post-quantum layer.
 
-Invariant: a key counts as covered only when fewer than m shares of each of its key-encryption keys are in this vault
-without the layer. The same share can be there several times: below ``shares/``, in revisions with different agents, in
-the approval of an old recovery, and in what an agent handed over. It is known by the digest of its values.
+A share that is stored without that layer is called *exposed* here, although it is still encrypted with RSA or ECDH.
+
+Invariant: a key counts as covered only if fewer than m shares of each of its key-encryption keys are exposed in this
+vault. The same share can be stored several times: below ``shares/``, in revisions with different agents, in the
+approval of an earlier recovery, and in a handover. It is identified by the digest of its values.
 """
 
 from __future__ import annotations
@@ -22,31 +24,33 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The kinds of statements below ``approvals/`` that are handovers.
 _HANDED = ("handover", "replacement")
-#: Key ID, number of the revision, name of the group.
+#: The key ID, the revision number and the group name.
 _Place = tuple[str, int, str]
 
 
 class Coverage:
-    """What lies open in a vault beside ``shares/``, read once."""
+    """Finds the keys that lack post-quantum protection. The agents' statements are read once.
+
+    Args:
+        ignored_paths: Vault paths of statements that count as destroyed.
+
+    Raises:
+        VaultForbidden: The credential may not read approvals.
+    """
 
     def __init__(self, vault: Vault, ignored_paths: Set[str] = frozenset()) -> None:
-        """
-        Args:
-            without: paths that count as destroyed.
-
-        Raises:
-            VaultForbidden: this credential may not read approvals.
-        """
         self._vault = vault
         self._messages = OpenMessages(vault, ignored_paths)
 
     def find_open(
         self, records: Mapping[str, Iterable[Record]], ignored_paths: Set[str] = frozenset()
     ) -> dict[str, str]:
-        """Of these keys, those that are not covered, and the group by which they open.
+        """Return, by key ID, the name of a group that has a quorum of shares stored without the post-quantum layer.
+
+        Keys without such a group are left out.
 
         Args:
-            without: paths that count as destroyed.
+            ignored_paths: Vault paths of sealed keys and shares that count as destroyed.
         """
         revisions_by_key = {key_id: list(revisions) for key_id, revisions in records.items()}
         existing = self._vault.exists(_iter_object_paths(revisions_by_key, ignored_paths))
@@ -59,6 +63,7 @@ class Coverage:
         return exposed
 
     def _find_group(self, revisions: list[Record], existing: frozenset[str]) -> str | None:
+        """Return the name of a group whose shares without the post-quantum layer can recover the key, or None."""
         exposed_by_share_set: dict[tuple[str, str, tuple[str, ...]], set[str]] = {}
         for revision in revisions:
             share_paths = _list_shares(revision)
@@ -87,7 +92,7 @@ def _iter_object_paths(revisions_by_key: Mapping[str, list[Record]], ignored_pat
 
 
 def _list_shares(revision: Record) -> dict[tuple[str, str], str]:
-    """By group and agent ID, where the share is without the layer."""
+    """Return, by group name and agent ID, the vault path that each share has without the post-quantum layer."""
     share_paths = {}
     for group in revision.groups:
         for agent in group.agents:
@@ -96,23 +101,25 @@ def _list_shares(revision: Record) -> dict[tuple[str, str], str]:
 
 
 class OpenMessages:
-    """Shares without the layer in what agents have signed, read once. They are ciphertext, so in doubt they count.
+    """An index of the shares without the post-quantum layer in the agents' approvals, handovers and releases.
+
+    The shares are encrypted and cannot be identified with certainty, so in case of doubt a share counts.
 
     Args:
-        without: paths that count as destroyed.
+        ignored_paths: Vault paths of statements that count as destroyed.
 
     Raises:
-        VaultForbidden: this credential may not read approvals.
+        VaultForbidden: The credential may not read approvals.
     """
 
     def __init__(self, vault: Vault, ignored_paths: Set[str]) -> None:
-        #: Key ID, agent ID and group.
+        #: The key ID, agent ID and group name of each exposed share.
         self._released: set[tuple[str, str, str]] = set()
-        #: Digests of shares that are for good whose they are now.
+        #: The digests of the exposed shares that their receiving agents keep.
         self._copies: set[str] = set()
-        #: By place and by who has signed it for whom, how many; shares of others are among them.
+        #: By recorded group, then by receiver and signer, the number of released shares. Some may be of other agents.
         self._helping: dict[_Place, Counter[tuple[str, str]]] = {}
-        #: The same of new groups: who has got a share, and the threshold.
+        #: By recorded group, then by new group ID and signer, the new agents with an exposed share, and the threshold.
         self._made: dict[_Place, dict[tuple[str, str], tuple[set[str], int]]] = {}
 
         for path, envelope in _walk(vault, ignored_paths):
@@ -131,6 +138,7 @@ class OpenMessages:
                 self._released.add((key_id, signer_id, share.group))
 
     def _add_handover(self, to_id: str, signer_id: str, handover: Handover) -> None:
+        """Index the shares without the post-quantum layer in a handover or release."""
         # A release contains the signer's own share; a release to a new group's prover also has those of other agents.
         owner_id = signer_id if handover.recipient_id else handover.agent_id
         for share in handover.shares:
@@ -152,7 +160,10 @@ class OpenMessages:
                 agent_ids.add(to_id)
 
     def find_open(self, revision: Record, group: RecordedGroup) -> set[str]:
-        """The shares of this group that lie open, by the digests of their values; others by a number."""
+        """Return an identifier for each share of a group that some statement contains without the post-quantum layer.
+
+        The identifier is the digest of the share's values, or a serial number if the share's agent is unknown.
+        """
         exposed = set()
         for agent in group.agents:
             if (revision.key_id, agent.agent_id, group.name) in self._released or agent.share in self._copies:
@@ -166,13 +177,16 @@ class OpenMessages:
         return exposed
 
     def has_new_group(self, revision: Record, group: RecordedGroup) -> bool:
-        """Whether enough shares of a new group in this one's place lie open, also when it has never got that place."""
+        """Return whether a resharing of this group, even an unfinished one, has a quorum of unprotected shares.
+
+        A share is unprotected if it was handed over without the post-quantum layer.
+        """
         resharings = self._made.get((revision.key_id, revision.number, group.name), {})
         return any(len(agent_ids) >= threshold for agent_ids, threshold in resharings.values())
 
 
 def find_holding(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
-    """By key ID, the paths of the statements that hold encrypted shares of it, with or without the layer."""
+    """Return, by key ID, the vault paths of the approvals, handovers and releases that contain any of its shares."""
     statement_paths: dict[str, list[str]] = {}
     for path, envelope in _walk(vault, frozenset()):
         kind, subject_id = path.split("/")[1:3]
@@ -187,7 +201,7 @@ def find_holding(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
 
 
 def _walk(vault: Vault, ignored_paths: Set[str]) -> Iterator[tuple[str, bytes]]:
-    """Paths and contents of what agents have signed about shares."""
+    """Yield the vault path and envelope of each statement by an agent that may contain encrypted shares."""
     all_paths = paging.walk_paths(vault, "approvals/")
     selected = (path for path in all_paths if _may_contain_shares(path) and path not in ignored_paths)
     return paging.read_each(vault, selected, 100)

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds archives that no handover can move to today's agents, of keys that have since been archived again.
+"""Find obsolete archives: sealed keys that no handover can move to the current agents, of keys since archived again.
 
-Only the inventory makes an agent lost here. Notes about absent agents and failed proofs never do, because an archiver
-can cause both. Nothing in this file reads the vault.
+Here an agent counts as lost only if the inventory reports it. Absence notes and failed proofs never count, because an
+archiver can cause both. Nothing in this file reads the vault.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roste
 
 @dataclass(frozen=True)
 class ObsoleteArchive:
-    """One sealed key of a key. Each of its revisions in use has a group that has lost its quorum.
+    """One sealed copy of a key, of which each revision in use has a recovery group that has lost its quorum.
 
     Attributes:
-        revisions: all valid revisions that name the sealed key.
-        in_use: those that are not superseded.
-        replacement: the latest revision in use with another sealed key, whose groups have at least the inventory's
-            thresholds, and a quorum of today's agents each.
+        revisions: All valid revisions that refer to the sealed key.
+        in_use: The revisions that are not superseded.
+        replacement: The latest revision in use with another sealed key, whose groups each have at least the
+            inventory's threshold, and a quorum of current agents.
     """
 
     key_id: str
@@ -41,7 +41,7 @@ class ObsoleteArchive:
     replacement: Record = field(repr=False)
 
     def list_old_agents(self) -> list[tuple[str, RecordedAgent]]:
-        """Return each agent of the revisions in use, with the name of their group."""
+        """Return each recovery agent of the archive's revisions in use, with the name of their group."""
         agents = []
         for revision in self.in_use:
             for group in revision.groups:
@@ -53,10 +53,10 @@ class ObsoleteArchive:
 def find(
     valid: Sequence[Record], in_use: Sequence[Record], missing: Set[str], roster: Roster
 ) -> Iterator[ObsoleteArchive]:
-    """Yield the obsolete archives of one key.
+    """Yield each sealed copy of one key whose agents have lost their quorum, if another copy can be recovered.
 
     Args:
-        missing: the paths of its sealed keys and shares that are absent or damaged.
+        missing: The vault paths of the key's sealed keys and shares that are absent or damaged.
     """
     sealed_keys = list(dict.fromkeys(revision.sealed_key for revision in in_use))
     if len(sealed_keys) < 2:
@@ -73,7 +73,7 @@ def find(
 
 
 def has_lost_quorum(revision: Record, roster: Roster) -> bool:
-    """Return whether so many agents of one group are lost that the others cannot hand it over."""
+    """Return whether so many agents of one of the revision's groups are lost that the others are no quorum."""
     for group in revision.groups:
         remaining = [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
         if not could_agree(group, remaining):
@@ -87,6 +87,7 @@ def list_current_agents(group: RecordedGroup, roster: Roster) -> list[RecordedAg
 
 
 def _can_replace(revision: Record, missing: Set[str], roster: Roster) -> bool:
+    """Return whether current agents can recover a revision in each group, with at least the inventory's threshold."""
     if paths.sealed_key(revision.sealed_key) in missing:
         return False
     for group in revision.groups:

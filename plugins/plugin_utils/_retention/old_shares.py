@@ -1,13 +1,15 @@
-"""Shares that nobody needs: those without a post-quantum layer (``protect``), or all replaced ones (``retire``).
+"""Select the shares that a decision may destroy: those without a post-quantum layer, or all replaced ones.
 
-Nobody but its agent can see that a share with the layer opens: what is inside is ciphertext. So a share goes only when
-its own agent has approved the decision, which its machine signs after it has opened them all. An old share goes when
-enough of its heirs (replaced_shares.py) have approved, have taken over the shares by which it is replaced, and have
-proven lately that their keys open shares. With it go the statements in which agents have handed over shares of its
-place without the layer, as soon as that is true of each share in them.
+The decision's purpose is ``protect`` in the first case, and ``retire`` in the second.
 
-As for each decision about a key, m agents of a group must have approved for every revision that is in use. The decision
-names the shares. What gets its layer later was not opened by anybody, and stays until the agents are asked again.
+Only its own agent can check that a share with the layer can be decrypted, because the layer encloses ciphertext. So a
+share is destroyed only if its agent has approved the decision, which their machine signs after it has decrypted all
+their shares that the decision names. A replaced share is destroyed when enough of its successors (replaced_shares.py)
+have approved, have accepted the shares that replace it, and have recently proven that their keys decrypt shares. A
+statement in which agents handed over shares without the layer is destroyed once this is true for each of its shares.
+
+As for every decision about a key, m agents of a group must have approved for each revision in use. The decision names
+the shares. A share that gets its layer later has not been checked, and is kept until the agents approve a new decision.
 """
 
 from __future__ import annotations
@@ -43,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 class Batch(NamedTuple):
-    """Objects to destroy, the keys that they belong to, and the words for the event."""
+    """The vault paths of objects to destroy, the IDs of their keys, and their description for the event log."""
 
     paths: Set[str]
     key_ids: Set[str]
@@ -51,13 +53,13 @@ class Batch(NamedTuple):
 
 
 class OldShares:
-    """Finds what one decision with the purpose ``protect`` or ``retire`` condemns. It destroys nothing itself.
+    """Finds the objects that a decision to ``protect`` or ``retire`` approves for destruction. It destroys nothing.
 
     Attributes:
-        gone: paths that were destroyed; in check mode, those that would be.
-        unproven: names of agents for whose proof old shares wait.
-        silent: names of those for whose approval they wait.
-        absent: names of all agents who have not approved.
+        gone: The vault paths that were destroyed; in check mode, those that would be.
+        unproven: The names of the successors without a recent proof, for whom old shares are kept.
+        silent: The names of the successors without an approval, for whom old shares are kept.
+        absent: The names of all agents who have not approved.
     """
 
     def __init__(
@@ -75,13 +77,16 @@ class OldShares:
         self._replaced = ReplacedShares(vault)
         self._approved: set[str] = set()
         self._changed: set[str] = set()
-        #: Places that others have taken for good.
+        #: The recorded agents and groups that successors have permanently replaced.
         self._taken: set[handed_messages.Seat] = set()
-        #: Shares that are there with the layer alone, and whose agents have not opened it for this decision.
+        #: The digests of shares that exist only with the layer, and were not decrypted for this decision.
         self._unseen: set[str] = set()
 
     def walk(self) -> Iterator[Batch]:
-        """The shares page by page, then the statements. The caller destroys each batch before it takes the next."""
+        """Yield the objects to destroy: the shares for each page of keys, and then the handover statements.
+
+        The caller must destroy each batch before it requests the next one.
+        """
         for page in decisions.read_targets(self._vault, self._decision):
             shares = self._find_shares(page)
             self._note(shares)
@@ -92,11 +97,12 @@ class OldShares:
         yield statements
 
     def _note(self, batch: Batch) -> None:
+        """Remember the batch's objects as destroyed, and its keys as changed."""
         self.gone.update(batch.paths)
         self._changed.update(batch.key_ids)
 
     def make_result(self) -> Result:
-        """After ``walk``: a row for each key, and who must act for the remaining shares."""
+        """Return a result row for each key, and who must act for the remaining shares. Call this after ``walk``."""
         coverage = layer_coverage.Coverage(self._vault, self.gone)
         rows: list[Row] = []
         for page in decisions.read_targets(self._vault, self._decision):
@@ -126,6 +132,7 @@ class OldShares:
         return warnings
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
+        """Return the shares of these keys that may be destroyed, and remember who has approved and who is replaced."""
         valid, in_use = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
         poll = decisions.read_poll(self._vault, self._decision_id, self._decision, in_use)
         approved = {key_id: revisions for key_id, revisions in in_use.items() if decisions.is_decided(poll, revisions)}
@@ -158,7 +165,7 @@ class OldShares:
         return Batch(unlayered.keys(), set(unlayered.values()), "shares without their post-quantum layer")
 
     def _find_messages(self) -> Batch:
-        """The statements of which nobody needs a share any more."""
+        """Return the handover and release statements that contain no share that is still needed."""
         statements = handed_messages.read(self._vault, self._retires)
         needed_key_ids: set[str] = set()
         for statement in statements.values():
@@ -178,7 +185,7 @@ class OldShares:
         return Batch(paths_to_destroy, key_ids, description)
 
     def _judge(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[Row]:
-        """A row for each of these keys."""
+        """Return a result row for each key, which states whether the decision was approved and has reached its goal."""
         valid, in_use = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
         if self._retires:
             goal = "retired"
@@ -212,7 +219,10 @@ class OldShares:
     def _find_own(
         self, approved: Mapping[str, Iterable[Record]], poll: Poll, named_digests: Set[str]
     ) -> dict[str, str]:
-        """The shares that go of agents who have approved, each with its key ID."""
+        """Return the vault path and key ID of each approving agent's share that also exists with a post-quantum layer.
+
+        Only the shares that the decision names are considered.
+        """
         key_id_by_path = {}
         for key_id, revisions in approved.items():
             for agent in list_agents(revisions):
@@ -221,6 +231,10 @@ class OldShares:
         return {path: key_id_by_path[path] for path in stored_shares.find_twins(self._vault, key_id_by_path)}
 
     def _find_unseen(self, approved: Sound, poll: Poll, named_digests: Set[str]) -> set[str]:
+        """Return the digests of shares that their agents have not confirmed, and that have no copy in ``shares/``.
+
+        A handover statement may hold the only usable copy of such a share, and must be kept.
+        """
         unconfirmed = set()
         for revisions in approved.values():
             for agent in list_agents(revisions):
@@ -230,7 +244,10 @@ class OldShares:
         return {name_digest(path) for path in unconfirmed - existing}
 
     def _find_replaced(self, valid: Sound, approved: Sound, poll: Poll, named_digests: Set[str]) -> dict[str, str]:
-        """The same of former agents, also where they are gone already."""
+        """Return the vault path and key ID of each former agent's share that may be destroyed, even if it already is.
+
+        For the other replaced shares that the decision names, remember which successors must still act.
+        """
         replaced = {}
         successors: set[RecordedAgent] = set()
         for path, successor_sets in self._replaced.find(valid, approved).items():
@@ -260,6 +277,7 @@ class OldShares:
         return key_id_by_path
 
     def _find_unproven(self, successors: Set[RecordedAgent]) -> set[RecordedAgent]:
+        """Return the successors who are reported as lost, or have not recently proven that they can decrypt shares."""
         certificates = {agent.agent_id: agent.signing_certificate for agent in successors}
         proofs = agent_proofs.read(self._vault, certificates)
         for listed in read_roster(self._vault, self._groups).agents:

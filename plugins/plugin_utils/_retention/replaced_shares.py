@@ -1,12 +1,12 @@
-"""Old shares in whose place others are now, and the agents who have those: the heirs.
+"""Find the old shares that other shares have replaced, and the successors who hold those.
 
-An agent's place is known by the digest of its share's values, which a succession leaves as it is. When a whole group
-was replaced, all agents of the new one are heirs, and as many are needed as open the key. Nobody needs the old share
-when its heirs open theirs. Who asks here learns what the vault proves of that:
+A single agent's successor is recognized by the digest of the share's values, which a handover does not change. If a
+whole group was replaced, all agents of the new group are successors, and a quorum of them is needed. An old share is no
+longer needed once its successors can decrypt their shares. This file reports what the vault proves about that:
 
-1. No revision in use names the old share. Only a succession takes a revision out of use (successions.py).
-2. An heir has signed a takeover of the very share that stands in the revision in use: it has opened it, and compared it
-   with the record. So a revision that somebody forged replaces nobody's share.
+1. No revision in use lists the old share. Only a succession takes a revision out of use (successions.py).
+2. A successor has signed a takeover of exactly the share that the revision in use lists, so they have decrypted it and
+   compared it with the record. A forged revision therefore replaces no share.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class Heirs:
-    """Who has taken the place of an old share in a revision in use, and how many of them must open theirs."""
+    """The successors of an old share in one revision in use, and how many of them must be able to decrypt theirs."""
 
     agents: tuple[RecordedAgent, ...]
     needed: int
 
     def are_enough(self, eligible: Set[RecordedAgent]) -> bool:
-        """Whether as many of them are able as are needed."""
+        """Return whether the required number of these successors is among the eligible agents."""
         return sum(agent in eligible for agent in self.agents) >= self.needed
 
 
@@ -54,18 +54,18 @@ def collect_successors(successor_sets: Iterable[Heirs]) -> set[RecordedAgent]:
 
 
 class ReplacedShares:
-    """Finds them, and reads each agent's takeovers once."""
+    """Finds the shares of former agents that successors have replaced. Each agent's takeovers are read only once."""
 
     def __init__(self, vault: Vault) -> None:
         self._vault = vault
         self._taken: dict[tuple[str, str, bytes], frozenset[tuple[str, str]]] = {}
 
     def find(self, valid: Mapping[str, Sequence[Record]], in_use: Sound) -> dict[str, list[Heirs]]:
-        """By the path of each old share without a post-quantum layer, its heirs in each revision in use.
+        """Return, by the path of each replaced share below ``shares/``, its successors in each revision in use.
 
         Args:
-            sound: all sound revisions of some keys.
-            present: those of them that are in use.
+            valid: All valid revisions of some keys.
+            in_use: The revisions of these keys that are not superseded.
         """
         replaced: dict[str, list[Heirs]] = {}
         for key_id, revisions in valid.items():
@@ -95,6 +95,7 @@ class ReplacedShares:
     def _find_heirs(
         self, key_id: str, old: RecordedAgent, group: RecordedGroup, predecessor_ids: Iterable[str]
     ) -> Heirs:
+        """Return the agents of a current group who have accepted the shares that replace an old agent's share."""
         candidates: Sequence[RecordedAgent] = [
             agent for agent in group.agents if agent.share_digest == old.share_digest
         ]
@@ -106,13 +107,14 @@ class ReplacedShares:
         return Heirs(successors, needed)
 
     def _has_taken(self, key_id: str, successor: RecordedAgent, predecessor_ids: Iterable[str]) -> bool:
+        """Return whether the successor has signed a takeover of their recorded share from one of these predecessors."""
         for predecessor_id in predecessor_ids:
             if (key_id, successor.share) in self._read(predecessor_id, successor):
                 return True
         return False
 
     def _read(self, predecessor_id: str, successor: RecordedAgent) -> frozenset[tuple[str, str]]:
-        """Key ID and digest of all that this heir has taken over from a former agent, or as one of a new group."""
+        """Return the key ID and digest of each share that the successor accepted from an agent, or in a new group."""
         cache_key = (predecessor_id, successor.agent_id, successor.signing_certificate)
         if cache_key not in self._taken:
             shares = handovers.walk_signed_for(self._vault, predecessor_id, successor, paths.takeover, paths.succession)
@@ -133,7 +135,7 @@ def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Ite
 
 
 def _list_former(revisions: Iterable[Record]) -> set[str]:
-    """IDs of all agents and groups that one can have taken a share over from, or with."""
+    """Return the IDs of all agents and groups in these revisions, each of which a takeover may name as predecessor."""
     predecessor_ids: set[str] = set()
     for revision in revisions:
         for group in revision.groups:
@@ -144,9 +146,9 @@ def _list_former(revisions: Iterable[Record]) -> set[str]:
 
 
 class NamedShares:
-    """What a decision to ``protect`` or ``retire`` names: shares that can go, and those that replace them.
+    """Selects the shares that a decision to ``protect`` or ``retire`` names: those to destroy, and their replacements.
 
-    The machines of their agents open these before they approve. old_shares.py carries the decision out.
+    Each agent's machine decrypts that agent's named shares before it approves. old_shares.py carries out the decision.
     """
 
     def __init__(self, vault: Vault, purpose: str = "protect") -> None:
@@ -163,15 +165,15 @@ class NamedShares:
         self._has_shares = False
 
     def has_work(self) -> bool:
-        """Whether the decision would destroy anything of the keys that ``find`` has seen."""
+        """Return whether the decision would destroy any share or handover of the keys that were passed to ``find``."""
         return self._has_shares or any(statement.seats <= self._taken for statement in self._messages)
 
     def find(self, valid: Sound, in_use: Sound) -> dict[str, tuple[str, ...]]:
-        """By key ID, the digests that a decision about these keys names.
+        """Return, by key ID, the digests of the shares to destroy and of their replacements, which a decision names.
 
         Args:
-            sound: all sound revisions of the keys.
-            present: those of them that are in use.
+            valid: All valid revisions of the keys.
+            in_use: The revisions that are not superseded.
         """
         named_paths = self._find_duplicates(valid, in_use)
 
@@ -221,7 +223,7 @@ class NamedShares:
         return {key_id: set(paths_by_key.get(key_id, frozenset()) & duplicates) for key_id in key_ids}
 
     def _list_handed(self, revisions: Iterable[Record]) -> set[str]:
-        """The shares of those whose places somebody has handed over without the layer."""
+        """Return the share paths of the agents for whose replacement a handover or release still contains shares."""
         share_paths = set()
         for revision in revisions:
             for agent in handed_messages.list_seated(revision, self._handed):
@@ -230,7 +232,7 @@ class NamedShares:
 
 
 def find_stored(vault: Vault, successors: Set[RecordedAgent], allow_unlayered: bool) -> set[RecordedAgent]:
-    """The heirs whose shares are in the vault; to ``protect``, with the post-quantum layer."""
+    """Return the successors whose shares are stored with the post-quantum layer or, if allowed, without it."""
     share_paths = [path_of(agent) for agent in successors]
     find_shares = stored_shares.find if allow_unlayered else stored_shares.find_layered
     stored = find_shares(vault, share_paths)
@@ -238,15 +240,15 @@ def find_stored(vault: Vault, successors: Set[RecordedAgent], allow_unlayered: b
 
 
 def list_shares(revisions: Iterable[Record]) -> frozenset[str]:
-    """Where the shares of these revisions are without the layer."""
+    """Return the vault paths that the shares of these revisions have without the post-quantum layer."""
     return frozenset(path_of(agent) for agent in list_agents(revisions))
 
 
 def path_of(agent: RecordedAgent) -> str:
-    """Where the agent's share is without the layer."""
+    """Return the vault path that the agent's share has without the post-quantum layer."""
     return paths.share(agent.agent_id, agent.share)
 
 
 def name_digest(path: str) -> str:
-    """By which a decision names a share."""
+    """Return the digest of an encrypted share, which is the last component of its vault path."""
     return path.rsplit("/", 1)[1]

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The waiting period before the shares of an obsolete archive are destroyed.
+"""Track the waiting period before the shares of an obsolete archive (obsolete_archives.py) are destroyed.
 
-Its start is a note that only a destroyer or a migrator can write. The times in decisions, approvals and events are
-their writers' own claims, and could be backdated.
+The period starts with a note in the vault that only a destroyer or a migrator can write. The timestamps in decisions,
+approvals and events are not used, because they are their writers' own claims and could be backdated.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ class Wait:
     """The state of one decision's waiting period.
 
     Attributes:
-        is_started: its note exists.
-        start: None if it has not started, or if the note is damaged.
-        objection: who has objected first, and why; None without an objection.
+        is_started: Whether the note that starts the period exists.
+        start: The start time; None if the period has not started, or if its note is damaged.
+        objection: Who objected first, and why; None if there is no objection.
     """
 
     is_started: bool = False
@@ -42,7 +42,7 @@ class Wait:
 
     @property
     def end(self) -> datetime.datetime | None:
-        """Return when it ends. Any number of objections extends it once."""
+        """The time at which the waiting period expires. Any number of objections doubles the period once."""
         if self.start is None:
             return None
         if self.objection is None:
@@ -51,12 +51,12 @@ class Wait:
 
     @property
     def is_over(self) -> bool:
-        """Return whether it has ended."""
+        """Whether the waiting period has expired."""
         return self.end is not None and self.end <= times.now()
 
 
 def read(vault: Vault, decision_id: str) -> Wait:
-    """Return the state of a decision's waiting period."""
+    """Return the state of the waiting period before a decision to destroy obsolete shares takes effect."""
     wait_path = paths.retirement_wait(decision_id)
     objection_path = paths.retirement_objection(decision_id)
     objects = vault.read([wait_path, objection_path])
@@ -70,6 +70,7 @@ def read(vault: Vault, decision_id: str) -> Wait:
 
 
 def _read_start(content: bytes) -> datetime.datetime | None:
+    """Return the start time from a waiting period's vault object, or None if the content is empty or damaged."""
     note = notes.load(content, _WAIT, ())
     if not note:
         return None
@@ -80,19 +81,19 @@ def _read_start(content: bytes) -> datetime.datetime | None:
 
 
 def start(vault: Vault, decision_id: str) -> None:
-    """Start the waiting period, unless it has started."""
+    """Start the waiting period of a decision to destroy obsolete shares, unless it has already started."""
     vault.create({paths.retirement_wait(decision_id): notes.dump(_WAIT)})
 
 
 def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> None:
-    """Note an objection, unless there is one."""
+    """Store an agent's objection, which extends the decision's waiting period. Only the first objection is kept."""
     vault.create({paths.retirement_objection(decision_id): notes.dump(_OBJECTION, agent=agent, reason=reason)})
 
 
 def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
-    """Close every started wait but those of these decisions, and return whether there was one.
+    """Close the started waiting periods of all decisions except these, and return whether any was closed.
 
-    A wait must not run on unseen after the old agents are back in the inventory.
+    A waiting period must not continue unnoticed after the old agents are back in the inventory.
     """
     closing_paths = set()
     for path in paging.walk_paths(vault, paths.retirement_wait("")):
@@ -109,5 +110,5 @@ def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
 
 
 def is_closed(vault: Vault, decision_id: str) -> bool:
-    """Return whether the decision is finished or was called off."""
+    """Return whether a decision to destroy obsolete shares has been carried out or cancelled."""
     return bool(vault.exists([paths.closed_retirement(decision_id)]))

@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decides when the shares of obsolete archives may be destroyed (docs/threat-model.md, "Retiring a revision").
+"""Decide when the shares of obsolete archives may be destroyed (docs/threat-model.md, "Retiring a revision").
 
-Their own agents cannot decide that, since too many are lost. Instead, all of this must be true:
+The archive's own agents cannot decide this, because too many of them are lost. Instead, all of this must be true:
 
-1. The archive is obsolete today (obsolete_archives.py).
-2. In every group of the new revision, a quorum of today's agents has approved a decision that names their shares. An
-   agent's machine signs only after it has decrypted these.
-3. The waiting period is over (retirement_waits.py). Or no old agent has objected, and in every revision in use, all old
-   agents who are not lost, and at least one, have approved.
+1. The archive is currently obsolete (obsolete_archives.py).
+2. In every group of the new revision, a quorum of the current agents has approved a decision that names their shares.
+   An agent's machine signs only after it has decrypted these shares.
+3. The waiting period is over (retirement_waits.py). Alternatively, no old agent has objected, and in every revision in
+   use, all old agents who are not lost, and at least one, have approved.
 
-A record is anyone's claim, so an object that another revision names is never destroyed.
+A record is an unauthenticated claim, so an object that another revision refers to is never destroyed.
 """
 
 from __future__ import annotations
@@ -51,13 +51,13 @@ REASON = "destroy the shares of a group that has lost its quorum; the keys were 
 
 @dataclass(frozen=True)
 class RevisionRetirement:
-    """The progress of one decision.
+    """The progress of one decision to destroy the shares of archives whose agents have lost their quorum.
 
     Attributes:
         decision_id: None if the decision is yet to be created.
-        verifiers: the new agents who must still decrypt their shares and approve; empty once rule 2 is met.
-        unanswered: the old agents, lost or not, who have not approved.
-        is_unanimous: the second part of rule 3, apart from objections.
+        verifiers: The new agents who must still decrypt their shares and approve; empty once rule 2 is met.
+        unanswered: The old agents, lost or not, who have not approved.
+        is_unanimous: Whether the alternative in rule 3 is met, apart from objections.
     """
 
     archives: tuple[ObsoleteArchive, ...] = field(repr=False)
@@ -69,24 +69,24 @@ class RevisionRetirement:
 
     @property
     def key_ids(self) -> list[str]:
-        """Return the IDs of its keys."""
+        """The sorted IDs of the keys whose obsolete shares are to be destroyed."""
         return sorted({archive.key_id for archive in self.archives})
 
     @property
     def is_verified(self) -> bool:
-        """Return whether the new quorum has signed for its shares."""
+        """Whether a quorum of the new agents has decrypted their shares and approved the decision."""
         return self.decision_id is not None and not self.verifiers
 
     @property
     def is_due(self) -> bool:
-        """Return whether the shares may be destroyed now."""
+        """Whether the obsolete shares may be destroyed now."""
         if not self.is_verified:
             return False
         return self.wait.is_over or (self.is_unanimous and self.wait.objection is None)
 
     @property
     def is_waiting(self) -> bool:
-        """Return whether only the waiting period remains."""
+        """Whether only the waiting period still prevents the destruction of the obsolete shares."""
         return self.is_verified and self.wait.end is not None and not self.is_due
 
     def list_former_names(self, roster: Roster) -> list[str]:
@@ -99,7 +99,10 @@ class RevisionRetirement:
         return sorted(names)
 
     def make_targets(self) -> list[Target]:
-        """Return the targets of its decision. Holds do not concern it, because the keys stay archived."""
+        """Return what the decision names for each key: the obsolete sealed keys, and the shares that replace them.
+
+        The number of legal holds is given as 0. Holds do not apply, because the keys stay archived.
+        """
         digests: dict[str, set[str]] = {}
         owners = {}
         for archive in self.archives:
@@ -117,7 +120,7 @@ class RevisionRetirement:
 
 @dataclass(frozen=True)
 class _OpenDecision:
-    """A decision that is neither expired nor closed; ``named`` has the digests of its targets by key ID."""
+    """A decision that is neither expired nor closed. ``named`` has the digests that it names, by key ID."""
 
     decision_id: str
     decision: Decision
@@ -125,7 +128,10 @@ class _OpenDecision:
 
 
 def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> list[RevisionRetirement]:
-    """Assign each obsolete archive to the oldest decision that covers it, and return the progress of each decision."""
+    """Assign each obsolete archive to the oldest open decision to destroy it, and return each decision's progress.
+
+    Archives without such a decision are returned last, grouped by their agents and without a decision ID.
+    """
     if not archives:
         return []
     open_decisions = _read_open_decisions(vault)
@@ -161,6 +167,7 @@ def _find_covering_decision(
 
 
 def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
+    """Return the decisions to destroy obsolete shares that are neither expired nor closed, oldest first."""
     found = []
     for path, content in paging.walk_objects(vault, "decisions/"):
         decision_id = path.partition("/")[2]
@@ -179,7 +186,7 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
 
 
 def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
-    """Return whether the decision names the archive, and enough of the shares that replace it today."""
+    """Return whether a decision names the obsolete sealed key, and a quorum of current agents' shares in each group."""
     named = decision.named.get(archive.key_id, frozenset())
     if archive.sealed_key not in named:
         return False
@@ -187,12 +194,14 @@ def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -
 
 
 def _list_named(group: RecordedGroup, named_digests: Set[str], roster: Roster) -> list[RecordedAgent]:
+    """Return the group's current agents whose shares are among the digests that a decision names."""
     return [agent for agent in list_current_agents(group, roster) if agent.share in named_digests]
 
 
 def _read_progress(
     vault: Vault, decision: _OpenDecision, archives: Sequence[ObsoleteArchive], roster: Roster
 ) -> RevisionRetirement:
+    """Read the approvals and the waiting period of a decision to destroy these archives, and return its progress."""
     revisions: list[Record] = []
     old_revisions: list[Record] = []
     for archive in archives:
@@ -229,6 +238,7 @@ def _read_progress(
 
 
 def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
+    """Return whether all of a revision's agents who are not reported as lost, and at least one, have approved."""
     remaining = []
     for group in revision.groups:
         for agent in group.agents:
@@ -238,7 +248,7 @@ def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
 
 
 def list_revisions(retirement: RevisionRetirement) -> list[Record]:
-    """Return the revisions that it retires."""
+    """Return the record revisions whose shares the decision destroys."""
     revisions: list[Record] = []
     for archive in retirement.archives:
         revisions.extend(archive.revisions)
@@ -246,7 +256,10 @@ def list_revisions(retirement: RevisionRetirement) -> list[Record]:
 
 
 def find_objects(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
-    """Return the paths of the shares to destroy, and of the handover statements that have only copies of them."""
+    """Return the vault paths of the obsolete shares, and of the handover statements that have only copies of them.
+
+    A share that any other revision refers to is left out.
+    """
     retiring = list_revisions(retirement)
     numbers = {(revision.key_id, revision.number) for revision in retiring}
     others = (revision for revision in all_revisions if (revision.key_id, revision.number) not in numbers)

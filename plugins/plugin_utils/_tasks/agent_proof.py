@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of agent_proof, on the agent's own machine: it draws the sample, and keeps the proof."""
+"""The controller side of agent_proof: draw a sample of an agent's shares, and store the agent's signed proof.
+
+It runs on the agent's own machine.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _KEY_LOSSES = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "F
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Have an agent open a sample of its shares."""
+    """Have a recovery agent decrypt a sample of their shares, and store the signed result in the vault."""
     warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded("prove", []):
         task.require_own_machine("agent_proof")
@@ -38,6 +41,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Send the agent a challenge and a sample of their shares, verify the answer, and store the signed proof."""
     name = task.params["agent"]
     size = task.params["sample"]
     if size < 1:
@@ -96,12 +100,15 @@ def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _is_key_loss(error: HostFailed) -> bool:
-    """A wrong passphrase or PIN is not one: it may be a typing error, and a second try could lock a card."""
+    """Return whether an error shows that one of the agent's private keys is missing, damaged or replaced.
+
+    A wrong passphrase or PIN does not count: it may be a typing error, and a second attempt could lock a smart card.
+    """
     return error.result.get("error_class") in _KEY_LOSSES
 
 
 def _record_failure(task: ControllerTask[protocol.Options], request: protocol.FailRequest) -> str:
-    """Store a failed proof if the signing key still works; returns what the agent must do next."""
+    """Store a failed proof of share decryption if the signing key still works, and return advice for the agent."""
     try:
         signed = task.call(protocol.FAIL, request).relay
     except HostFailed:
@@ -122,11 +129,12 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
 
 
 def _store(vault: Vault, agent_id: str, proof: str) -> None:
+    """Append a signed proof statement, given in base64, to the agent's proofs in the vault."""
     numbered.add(vault, paths.proof, {agent_id: lambda _number: canonical.decode(proof)})
 
 
 def _fetch(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:
-    """Records and shares of the sample, by key ID."""
+    """Return the sampled records and the agent's encrypted shares of them, by key ID."""
     revisions_by_key: Sound = {}
     for revision in sample.list_revisions():
         revisions_by_key.setdefault(revision.key_id, []).append(revision)
@@ -134,10 +142,14 @@ def _fetch(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShar
 
 
 class _Sample:
-    """A random sample of the revisions that name an agent.
+    """A random sample of the record revisions that list an agent.
 
-    It includes the newest one of a key from a file and from a token: only these may need the agent's post-quantum and
-    wrapping keys.
+    It includes the latest revision of a key from a file, and that of a key from a token: these are the ones that may
+    need the agent's post-quantum key and wrapping key.
+
+    Attributes:
+        shares: The number of all revisions that list the agent.
+        agents: The agent's entries in the records, by agent ID and signing certificate.
     """
 
     def __init__(self, size: int) -> None:
@@ -148,7 +160,7 @@ class _Sample:
         self._newest: dict[tuple[str, bool], Record] = {}
 
     def offer(self, revision: Record, own_entries: list[RecordedAgent]) -> None:
-        """Each revision has the same chance, without all of them in memory (reservoir sampling)."""
+        """Consider a revision for the sample. Reservoir sampling gives all the same chance, with bounded memory."""
         self.shares += 1
         if len(self._drawn) < self._size:
             self._drawn.append(revision)
@@ -165,13 +177,13 @@ class _Sample:
                 self._newest[kind] = revision
 
     def list_revisions(self) -> list[Record]:
-        """The sample."""
+        """Return the sampled revisions: the latest for file and token keys, then random ones up to the sample size."""
         shuffled = secrets.SystemRandom().sample(self._drawn, len(self._drawn))
         distinct = list(dict.fromkeys([*self._newest.values(), *shuffled]))
         return distinct[: self._size]
 
     def list_signers(self) -> dict[str, list[str]]:
-        """By agent ID, the IDs of the signing keys that the records name."""
+        """Return, by agent ID, the IDs of the signing keys that the records list for the agent."""
         signers: dict[str, list[str]] = {}
         for agent_id, certificate in self.agents:
             signers.setdefault(agent_id, []).append(identity.key_id_of_certificate(certificate))
@@ -179,6 +191,7 @@ class _Sample:
 
 
 def _draw(vault: Vault, name: str, size: int) -> _Sample:
+    """Draw a random sample of the revisions in use that list this agent, or raise AgentUnknown if there are none."""
     sample = _Sample(size)
     names: set[str] = set()
     for _valid, in_use in current_revisions.walk_present(vault):

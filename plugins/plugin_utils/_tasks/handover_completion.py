@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Handed-over shares become part of the archive: on the controller, since agents may create no records and shares.
+"""Add handed-over shares to the archive. This runs on the controller, because agents may create no records or shares.
 
-The event comes first, then the shares, then the revisions: a killed run leaves no change that the log does not have,
-and no revision without its shares. A revision that cannot be completed fails the task, unless its key has been archived
-again to today's whole group.
+The event is written first, then the shares, and then the revisions. An interrupted run therefore leaves no change that
+the log lacks, and no revision without its shares. A revision that cannot be completed fails the task, unless its key
+has been archived again to the whole current group.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Put the successors of an agent, or of a group, into its place."""
+    """Replace a departing agent, or a reshared group, with the successors in new revisions of the archive records."""
     if (task.params["agent"] is None) == (task.params["group"] is None):
         raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
     if task.params["agent"]:
@@ -59,6 +59,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskResult:
+    """Add revisions in which successors replace the agent with this name, and return the task's result."""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
@@ -105,7 +106,7 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
 
 
 def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Put the new group into the place of the old one."""
+    """Add revisions in which the inventory's group replaces the old group of that name, and return the result."""
     name = task.params["group"] or ""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
@@ -144,6 +145,7 @@ def _get_group(groups: Sequence[RecoveryGroup], name: str) -> RecoveryGroup:
 def _conclude_group(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], new_group: NewGroup, names: Mapping[str, str]
 ) -> TaskResult:
+    """Return the task's result for a resharing. Check mode does not fail if no agent has started the resharing yet."""
 
     def is_old_group(group: RecordedGroup) -> bool:
         return successions.is_concerned(group, "", new_group)
@@ -153,7 +155,7 @@ def _conclude_group(
 
     result = _conclude(task, results, is_old_group, explain_missing)
     if result.get("failed") and task.check_mode and not missing_steps.read_about(task.vault, names, new_group.agent_id):
-        # This is the first step of resharing: the administrator asks for the group ID.
+        # This is the first step of a resharing, in which the administrator only wants to learn the group ID.
         result = {"changed": False, "results": results, "summary": [], "warnings": [result["msg"]]}
     return {**result, "group_id": new_group.agent_id}
 
@@ -165,6 +167,7 @@ def _complete(
     change: Change,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> list[protocol.Row]:
+    """Apply a change of agents to a batch of keys: log it, store the new shares and revisions, and return the rows."""
     rows, revisions, shares = new_revisions.plan(valid, in_use, change)
     if revisions and not task.check_mode:
         keys = [(revision.key_id, f"record {revision.number}: {change.key_detail}") for revision in revisions]
@@ -175,7 +178,7 @@ def _complete(
 
 
 def _add(vault: Vault, revisions: Iterable[Record]) -> None:
-    """Add the revisions, a batch for the first of each key, for the second, and so on."""
+    """Store record revisions in batches: the first new revision of each key, then the second, and so on."""
     remaining = list(revisions)
     while remaining:
         # The reversal lets each key's first remaining revision overwrite its later ones.
@@ -190,11 +193,13 @@ def _conclude(
     is_old: Callable[[RecordedGroup], bool],
     explain: Callable[[list[protocol.Row]], str],
 ) -> TaskResult:
-    """The result of handover_completion.
+    """Return the task's result, which is a failure if the change of agents is incomplete for a key that needs it.
+
+    A key does not need it if it was written off as unrecoverable, or archived again to the current agents.
 
     Args:
-        is_old: whether this handover changes a group.
-        explain: who must do what for these rows.
+        is_old: Returns whether the change affects a group.
+        explain: Returns who must do what to complete these rows.
     """
     survey = read_survey(task.vault, task.params["recovery_groups"] or []) if rows else Survey()
     written_off = {}
@@ -228,6 +233,7 @@ def _conclude(
 
 
 def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[RecordedGroup], bool]) -> bool:
+    """Return whether each old group of the row's revision has a counterpart in which all agents hold their shares."""
     key = replace(survey.keys[row["key_id"]].key, freeze=None)  # a freeze does not change who holds the shares
     complete_groups = set()
     for route in assessment.assess(key, survey.roster).routes:
@@ -244,6 +250,7 @@ def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[Reco
 
 
 def _describe(survey: Survey, row: protocol.Row) -> str:
+    """Return a line with a key's owner and whether the key is recoverable, with the reason if it is not."""
     status = survey.keys[row["key_id"]]
     if status.is_recoverable:
         return f"owner {row['key_owner']}, recoverable"

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Destroy the archive of keys when a quorum of their agents has decided that; old_shares.py is for the other purposes.
+"""Destroy the archive of keys when a quorum of their agents has decided so. old_shares.py covers the other purposes.
 
-1. For every revision that is in use, m agents of a group have approved this decision. What was archived or held since
-   is kept.
-2. Each key is marked as destroyed; then its holds are looked for; then sealed keys and shares are destroyed. Records,
-   the log, decisions and approvals stay: they say what was destroyed, and who decided it.
+1. For every revision in use, m agents of a group have approved this decision. A key that has since been archived again,
+   or put on hold, is kept.
+2. Each key is marked as destroyed, then its holds are checked, and then its sealed keys and shares are destroyed.
+   Records, the event log, decisions and approvals remain: they show what was destroyed, and who decided it.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Carry out a decision to destroy."""
+    """Carry out a quorum's decision to destroy archived keys or old shares, and optionally sign a certificate."""
     decision_id = check_id(task.params["decision_id"], "decision_id")
     decision = decisions.read(task.vault, decision_id)
     purpose = task.params["purpose"]
@@ -89,7 +89,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _prepare_certificate(params: protocol.Options) -> Any:
-    """The signing key. Raises OptionError, before anything is destroyed, if the certificate could not be written."""
+    """Check that the certificate of destruction can be written, and return the private key that will sign it.
+
+    Raises:
+        OptionError: The certificate could not be written. This is checked before anything is destroyed.
+    """
     path = params["certificate"] or ""
     if not params["signing_key"] or not os.path.isabs(path):
         raise OptionError("certificate: must be an absolute path, and requires signing_key")
@@ -100,6 +104,7 @@ def _prepare_certificate(params: protocol.Options) -> Any:
 def _destroy_old_shares(
     task: ControllerTask[protocol.Options], decision_id: str, decision: Decision
 ) -> protocol.Result:
+    """Log and destroy the shares that the decision covers: replaced ones, or those without a post-quantum layer."""
     shares = old_shares.OldShares(task.vault, decision_id, decision, task.params["recovery_groups"])
     for batch in shares.walk():
         if batch.paths and not task.check_mode:
@@ -110,15 +115,15 @@ def _destroy_old_shares(
 
 
 def read_expected_heads(params: protocol.ExpectedHeadOptions) -> list[Head]:
-    """Return the option ``expected_heads``."""
+    """Parse the option ``expected_heads``: the numbers and digests of events that the vault's log must contain."""
     return [Head(item["number"], check_id(item["digest"], "expected_heads")) for item in params["expected_heads"]]
 
 
 def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[list[Target]]:
-    """All pages. Once the decision has expired, only the keys whose destruction has begun under it.
+    """Return the keys that a decision names, in pages; if it has expired, only those whose destruction it has begun.
 
     Raises:
-        RequestExpired: there are none.
+        RequestExpired: The decision has expired, and there are no such keys.
     """
     pages = list(decisions.read_targets(vault, decision))
     try:
@@ -139,7 +144,7 @@ def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[
 
 
 def _list_expired(vault: Vault, decision: Decision, rows: Sequence[protocol.Row]) -> list[protocol.Row]:
-    """Rows for the targets that ``_choose_targets`` has left out."""
+    """Return result rows for the decision's keys that were skipped because the decision has expired."""
     processed = {row["key_id"] for row in rows}
     expired = []
     for page in decisions.read_targets(vault, decision):
@@ -155,6 +160,7 @@ def _build_row(target: Target, state: str, changed: bool = False, missing: str =
 
 
 def _describe(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
+    """Return the task's result, with warnings about keys that were kept, missing approvals and escrow deposits."""
     kept = []
     for row in results:
         if row["state"] not in ("destroyed", "gone"):
@@ -177,6 +183,7 @@ def _describe(task: ControllerTask[protocol.Options], results: list[protocol.Row
 def _destroy(
     task: ControllerTask[protocol.Options], decision_id: str, page: list[Target], decision: Decision
 ) -> list[protocol.Row]:
+    """Destroy the sealed keys and shares of the keys in this page that a quorum has approved and no hold protects."""
     in_use = current_revisions.read_present(task.vault, [target.key_id for target in page])
     poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
     states = {target.key_id: _judge(target, in_use[target.key_id], poll) for target in page}  # 1
@@ -227,7 +234,7 @@ def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict
 
 
 def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]) -> set[str]:
-    """Those with a hold, and those that had any since the agents were asked."""
+    """Return the IDs of the keys that have a legal hold, or have had one since the decision was requested."""
     key_ids = [target.key_id for target in targets]
     hold_histories = decisions.read_holds(task.vault, key_ids)
     held = {target.key_id for target in targets if len(hold_histories[target.key_id]) != target.holds}
@@ -236,6 +243,7 @@ def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]
 
 
 def _judge(target: Target, in_use: list[Record], poll: Poll) -> str:
+    """Return ``destroyed`` if a quorum has approved the destruction of all copies of a key, and otherwise why not."""
     # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
     sealed_keys = {revision.sealed_key for revision in in_use}
     if not sealed_keys <= set(target.sealed_keys):

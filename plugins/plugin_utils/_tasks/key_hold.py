@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep the archive of keys from being destroyed; with a decision of their agents, no longer."""
+"""Add legal holds, which prevent the destruction of archived keys, or release them with a decision of their agents."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Place holds, or lift them."""
+    """Add or release legal holds on archived keys."""
     if task.params["state"] == "absent":
         result = _lift(task)
         changed_state = "released"
@@ -49,6 +49,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _place(task: ControllerTask[protocol.Options]) -> protocol.Result:
+    """Add a legal hold to each selected key that does not already have one with the same reason."""
     params = task.params
     if not params["reason"]:
         raise OptionError("reason: is required to place a hold")
@@ -75,7 +76,7 @@ def _place(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
 
 def _look_for_destroyers(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:
-    """Raise DestroyedRefused when somebody has begun to destroy one of these keys before its hold was there."""
+    """Log and raise DestroyedRefused if the destruction of one of these keys began before its legal hold was added."""
     marked = sorted(destroyed_archives.find_marked(task.vault, key_ids))
     if marked:
         text = f"{len(marked)} of {len(key_ids)} keys were being destroyed when the hold came: {', '.join(marked[:5])}"
@@ -84,6 +85,7 @@ def _look_for_destroyers(task: ControllerTask[protocol.Options], key_ids: Sequen
 
 
 def _lift(task: ControllerTask[protocol.Options]) -> protocol.Result:
+    """Release the legal holds of the keys that a decision names, if a quorum of their agents has approved it."""
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)
     if decision.purpose != "lift_hold":

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of share_handover, on the leaving agent's own machine.
+"""The controller side of share_handover, which runs on the departing agent's own machine.
 
-All records are looked at, some keys at a time. What was handed to this successor before is left out, so a run that was
-ended goes on where it was.
+All records are processed, in batches of keys. Shares that were already handed to this successor are skipped, so an
+interrupted run resumes where it stopped.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import Members
 
-#: Seconds between two words about the progress.
+#: The number of seconds between two progress messages.
 _PAUSE = 10.0
 _REMEDY = "Correct that and run hand_over again. If a share is lost, the other agents must run replace_agent"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Hand all shares of an agent to its successor."""
+    """Hand over all shares of a departing recovery agent to their successor."""
     warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded("hand_over", []):
         task.require_own_machine("share_handover")
@@ -44,6 +44,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:
+    """Hand over each of the agent's shares that the successor was not yet sent, and return the task's result."""
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     Members(task.vault).require_own(task.params["agent"], own_id)
     already_sent = handovers.find_sent_groups(
@@ -91,7 +92,7 @@ def _collect_problems(
 
 
 def _is_missing(revision: Record, own_id: str, already_sent: set[Place]) -> bool:
-    """Whether the successor has not got every share that the agent has of this revision."""
+    """Return whether the agent has a share of this revision that they have not yet sent to the successor."""
     for group in revision.groups:
         for agent in group.agents:
             if agent.agent_id == own_id and (revision.key_id, revision.number, group.name) not in already_sent:
@@ -102,6 +103,7 @@ def _is_missing(revision: Record, own_id: str, already_sent: set[Place]) -> bool
 def _hand_over_some(
     task: ControllerTask[protocol.Options], own_id: str, successor: Successor, revisions: Sound
 ) -> list[protocol.Row]:
+    """Have the agent re-encrypt their shares of these revisions to the successor, and store the signed handovers."""
     request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, revisions, own_id))
     reply = task.call(protocol.HAND_OVER, request)
     if reply.relay["handovers"] and not task.check_mode:
@@ -109,7 +111,7 @@ def _hand_over_some(
         for row in reply.results:
             if row["changed"]:
                 keys.append((row["key_id"], f"record {row['record']}: {task.params['agent']} to {successor.name}"))
-        # The event comes first, as with an approval.
+        # The event is written first, so that the vault has no handover that the log lacks.
         task.log.write("hand_over", "success", keys, f"successor {successor.name} ({successor.agent_id[:16]})")
         envelopes = [canonical.decode(text) for text in reply.relay["handovers"]]
         handovers.add_handovers(task.vault, paths.handover, successor.agent_id, reply.relay["agent_id"], envelopes)

@@ -1,9 +1,10 @@
-"""Put the post-quantum layer around shares that are in the vault without it: on the controller alone.
+"""Add the post-quantum layer to the shares that are in the vault without it. This runs only on the controller.
 
-1. Every record names its agents' shares. Those of agents with a ``post_quantum_certificate`` are wanted with the layer.
-2. What is missing is made from the share without it, page by page. A run that was stopped goes on where it ended.
-3. The shares without the layer stay. Their agents decide to destroy them (key_destruction.py), when each has seen that
-   it opens the new ones: nobody else can tell, because what is inside is ciphertext.
+1. Every record lists its agents' shares. Those of agents with a ``post_quantum_certificate`` need the layer.
+2. Each missing share with the layer is created from the share without it, page by page. An interrupted run resumes
+   where it stopped.
+3. The shares without the layer remain. Their agents decide to destroy them (key_destruction.py) after each has checked
+   that they can decrypt the new ones. Only the agent can check this, because the layer encloses ciphertext.
 """
 
 from __future__ import annotations
@@ -23,12 +24,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 
-#: Keys after which the user is shown how far it is.
+#: The number of keys between two progress messages.
 _SHOWN = 5000
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Add the missing layers."""
+    """Add a post-quantum encryption layer to the stored shares of all agents who have an ML-KEM certificate."""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     recipients, warnings = stored_shares.read_recipients(options, groups, None)
@@ -79,7 +80,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _add_missing(
     task: ControllerTask[protocol.Options], valid: Sound, recipients: Mapping[str, KemRecipient]
 ) -> Counter[str]:
-    """Add the layers that shares of these keys lack; returns how many each agent has got."""
+    """Store a copy with the post-quantum layer for each share that lacks one, and return the counts by agent ID."""
     share_paths = set()
     for revisions in valid.values():
         for agent in list_agents(revisions):

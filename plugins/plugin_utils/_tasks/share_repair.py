@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of share_repair, on the machine of each agent who replaces a lost one, or a whole group."""
+"""The controller side of share_repair, which runs on the machine of each agent who replaces a lost agent or a group.
+
+The *recipient* is the agent to whom the others release their shares, and who computes the successors' shares from them.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Release this agent's shares to the recipient, or work out the others' as the recipient."""
+    """Release this agent's shares to the agent who combines them or, as that agent, compute the successors' shares."""
     warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded(_name_action(task), []):
         task.require_own_machine("share_repair")
@@ -36,10 +39,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _name_action(task: ControllerTask[protocol.Options]) -> str:
+    """Return the name of this task's playbook and of its action in the event log."""
     return "reshare" if task.params["new_group"] else "replace_agent"
 
 
 def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Do this agent's part in replacing a lost agent or a group for all archived keys, and return the task's result."""
     params = task.params
     successor, _kem_certificates = change_options.read(params)
     replacements = _make_pairs(task, successor)
@@ -102,6 +107,7 @@ def _build_group_rows(replacements: list[_Pair]) -> list[protocol.GroupRow]:
 
 
 def _select(revisions: list[record.Record], group_id: str) -> list[record.Record]:
+    """Return the revisions that have a recovery group with this ID."""
     selected = []
     for revision in revisions:
         if any(successions.identify_group(group) == group_id for group in revision.groups):
@@ -110,7 +116,10 @@ def _select(revisions: list[record.Record], group_id: str) -> list[record.Record
 
 
 def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Pair]:
-    """Resolve every typed name before anything is released."""
+    """Resolve the agent names in the options, and return a replacement for each combination of their agent IDs.
+
+    A name can have several IDs. All names are checked before any share is released.
+    """
     members = Members(task.vault)
     if isinstance(successor, NewGroup):
         members.require_group("new_group", successor.name)
@@ -135,10 +144,13 @@ def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | N
 
 
 class _Pair:
-    """An agent or a group that is replaced, and the recipient; what others have released for them, and what is done.
+    """The progress of replacing one lost agent, or one group, with one recipient who combines the shares.
 
     Attributes:
-        groups: name, threshold and agents' names of the groups in use that have the recipient and are to change.
+        lost_id: The lost agent's ID, or the group ID of the new group.
+        last_id: The new agent whose handovers are stored last. Once that agent has a share, all others have theirs.
+        groups: The name, threshold and agent names of each changing group in use that has this agent and the recipient.
+        awaited: The names of the agents who have not released a share that the recipient lacks.
     """
 
     def __init__(
@@ -162,14 +174,14 @@ class _Pair:
             self._done = handovers.find_sent_groups(vault, paths.replacement, recipient_id, own_id, lost_id, successor)
 
     def is_pending(self, in_use: Sound) -> bool:
-        """Whether any of these revisions still needs the change."""
+        """Return whether any of these revisions still has the lost agent, or the group that is to be replaced."""
         for _group_ref, group in handovers.list_groups(in_use):
             if successions.is_concerned(group, self.lost_id, self.successor):
                 return True
         return False
 
     def note_awaited(self, revisions: Sound, rows: list[protocol.Row]) -> None:
-        """Note who has not released a share that the recipient lacks."""
+        """Remember which agents have not released their shares for the failed rows, if this agent combines shares."""
         if self.own_id != self.recipient_id:
             return
         groups = dict(handovers.list_groups(revisions))
@@ -183,7 +195,7 @@ class _Pair:
                     self.awaited.add(agent.name)
 
     def add_agents(self, in_use: Sound) -> None:
-        """As the recipient, read what the agents of these revisions have released."""
+        """Index the shares that the other agents of these revisions have released, if this agent combines shares."""
         if self.recipient_id != self.own_id:
             return
         member_ids: set[str] = set()
@@ -194,7 +206,7 @@ class _Pair:
         self._released.add_signers(member_ids - {self.lost_id, self.recipient_id})
 
     def find_wanted(self, in_use: Sound) -> Sound:
-        """The revisions of which this agent has not done its part."""
+        """Return the revisions for which this agent has yet to release or compute shares, and remember their groups."""
         unprocessed: Sound = {}
         for key_id, revisions in in_use.items():
             for revision in revisions:
@@ -207,7 +219,7 @@ class _Pair:
         return unprocessed
 
     def _list_groups(self, revision: record.Record) -> list[RecordedGroup]:
-        """Those that change, and have this agent and the recipient."""
+        """Return the revision's changing groups that have both this agent and the agent who combines the shares."""
         groups = []
         for group in revision.groups:
             if not successions.is_concerned(group, self.lost_id, self.successor):
@@ -218,12 +230,13 @@ class _Pair:
         return groups
 
     def read_released(self, revisions: Sound) -> dict[str, list[str]]:
-        """By agent the statements that have shares of these revisions."""
+        """Return the statements in which other agents released shares of these revisions, in base64, by signer ID."""
         group_refs = [group_ref for group_ref, _group in handovers.list_groups(revisions)]
         return self._released.read_encoded(group_refs)
 
 
 def _repair_some(task: ControllerTask[protocol.Options], revisions: Sound, replacement: _Pair) -> list[protocol.Row]:
+    """Have the agent release or compute the shares of these revisions, and store the signed statements."""
     keys = vault_contents.read_for_agent(task.vault, revisions, replacement.own_id)
     released = replacement.read_released(revisions)
     request = protocol.RepairRequest(

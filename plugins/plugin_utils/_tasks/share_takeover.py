@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of share_takeover, on the successor's own machine."""
+"""The controller side of share_takeover, which runs on the successor's own machine."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import Members
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Handovers in one call: each may have some hundred shares.
+#: The number of handovers in one call to the host. Each may have hundreds of shares.
 _HANDOVERS = 4
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Take over the shares that a leaving agent has handed to this one."""
+    """Verify and accept the shares that this agent has received from a departing agent, or from a resharing."""
     warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
     with task.log.refusals_recorded("take_over", []):
         task.require_own_machine("share_takeover")
@@ -43,6 +43,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Identify this agent, and accept their shares from the predecessor or for the group that the options name."""
     if (task.params["predecessor"] is None) == (task.params["group"] is None):
         raise OptionError(
             "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
@@ -53,6 +54,11 @@ def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
+    """Accept the shares from each agent ID that has the predecessor's name, and return the task's result.
+
+    Raises:
+        ObjectNotFound: The predecessor has handed over no shares to this agent.
+    """
     name = task.params["predecessor"] or ""
     members = Members(task.vault)
     departing_ids = members.resolve("predecessor", name) - {own_id}
@@ -83,7 +89,11 @@ def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) 
 def _take_from(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[list[protocol.Row], set[str]] | None:
-    """The rows, and the IDs of the keys that are left; None if nothing of this predecessor was handed over."""
+    """Accept the shares that were handed over to this agent for one predecessor's agent ID.
+
+    Returns:
+        The result rows, and the IDs of the keys whose shares are still missing; or None if nothing was handed over.
+    """
     signer_ids, old_digests, needed = _find_shares(task, own_id, predecessor_id)
     # Shares are compared by digest, because a successor with renewed certificates gets the same groups' shares again.
     signed_for = {share.share: share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
@@ -137,7 +147,12 @@ def _get_group_ref(row: protocol.Row) -> Place:
 def _find_shares(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[set[str], dict[Place, str], set[Place]]:
-    """Who may sign the predecessor's handover; the digests of their shares; and which of these this agent needs."""
+    """Search all archive records for the predecessor's shares.
+
+    Returns:
+        The IDs of the agents who may sign the handover, the digests of the predecessor's encrypted shares by recorded
+        group, and the groups in use for which this agent needs that share.
+    """
     signer_ids: set[str] = set()
     digests: dict[Place, str] = {}
     needed: set[Place] = set()
@@ -157,10 +172,11 @@ def _find_shares(
 def _take_some(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str, envelopes: list[bytes], key_ids: set[str]
 ) -> list[protocol.Row]:
+    """Have the agent verify the shares in these handovers from a predecessor, and store the signed takeovers."""
     request = _make_relay(task.vault, predecessor_id, envelopes, key_ids)
     reply = task.call(protocol.TAKE_OVER, request)
     if reply.relay["takeovers"] and not task.check_mode:
-        # The event comes first, as with an approval.
+        # The event is written first, so that the vault has no takeover that the log lacks.
         detail = f"{task.params['agent']} ({own_id[:16]}) from {task.params['predecessor']} ({predecessor_id[:16]})"
         task.log.write("take_over", "success", _list_taken(reply.results), detail)
         signed = [canonical.decode(text) for text in reply.relay["takeovers"]]
@@ -169,11 +185,11 @@ def _take_some(
 
 
 def _take_for_group(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
-    """Take over the new shares of this agent; a row for each that it had not, and who else is missing.
+    """Accept this agent's shares from a resharing. The result also names the agents who have yet to accept theirs.
 
     Raises:
-        AgentUnknown: no record has such a group.
-        ObjectNotFound: this agent has got no new share.
+        AgentUnknown: No record has a group with this name.
+        ObjectNotFound: This agent has received no new share.
     """
     name = task.params["group"] or ""
     group_refs, old_ids = group_takeover.find_places(task.vault, name)
@@ -218,7 +234,7 @@ def _read_inboxes(
 def _conclude_group(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], inboxes: Collection[Inbox], awaited: list[str]
 ) -> TaskResult:
-    """A refused share is no failure once another recipient has supplied a valid one."""
+    """Return the task's result for a resharing. A rejected share is not a failure if a valid one was also supplied."""
     accepted = {_get_group_ref(row) for row in results if not row["problem"]}
     for inbox in inboxes:
         accepted |= inbox.taken_places
@@ -237,6 +253,7 @@ def _conclude_group(
 def _take_new_shares(
     task: ControllerTask[protocol.Options], inbox: Inbox, batch: list[tuple[bytes, list[Place]]]
 ) -> list[protocol.Row]:
+    """Have the agent verify the shares in these handovers from a resharing, and store the statements that they sign."""
     envelopes = []
     group_refs = []
     for envelope, pending_refs in batch:
@@ -264,6 +281,7 @@ def _take_new_shares(
 def _make_relay(
     vault: Vault, predecessor_id: str, envelopes: Iterable[bytes], key_ids: set[str]
 ) -> protocol.TakeOverRequest:
+    """Return the request for the host side, with these handovers and all valid record revisions of their keys."""
     valid = records.read_valid(vault, key_ids)
     return {
         "predecessor_id": predecessor_id,
@@ -273,4 +291,5 @@ def _make_relay(
 
 
 def _list_taken(rows: list[protocol.Row]) -> list[tuple[str, str]]:
+    """Return the key ID and a description of each accepted share, for the event log."""
     return [(row["key_id"], f"record {row['record']}: group {row['group']}") for row in rows if row["changed"]]
