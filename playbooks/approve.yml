@@ -65,7 +65,7 @@
       check_mode: true
       register: __keyops_looked_at
       changed_when: false
-      when: not (keyops_approve_without_asking | default(false) | bool)  # it is there for the question alone
+      when: not (keyops_approve_without_asking | default(false) | bool)  # only the confirmation prompt needs this
 
     - name: Ask whether to approve
       ansible.builtin.pause:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Archive the nonsigning keys that exist: ansible-playbook -i inventory keyops.lifecycle.archive
+# Archive the existing nonsigning keys: ansible-playbook -i inventory keyops.lifecycle.archive
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:

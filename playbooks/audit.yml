@@ -10,7 +10,7 @@
 
 - name: Audit and report
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
-  # One verdict needs the answers of all hosts, whatever strategy ansible.cfg sets.
+  # The audit evaluates all hosts together, whatever strategy ansible.cfg sets.
   strategy: ansible.builtin.linear
   gather_facts: false
   tasks:

@@ -101,7 +101,7 @@
       run_once: true
       when: not (keyops_strict | default(false) | bool)
 
-    # Some keys can never be protected. They fail the run only if somebody is awaited, or if it protects no key at all.
+    # Some keys can never be protected. They fail the run only if an agent's step is outstanding, or if no key was protected at all.
     - name: Fail if the decision was not carried out for every key
       ansible.builtin.fail:
         msg: >-

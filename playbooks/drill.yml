@@ -77,7 +77,7 @@
       ansible.builtin.include_role:
         name: keyops.lifecycle.recovery
         tasks_from: request.yml
-      # In check mode nothing was archived that could be asked for.
+      # In check mode no key was archived, so none can be requested.
       when: (__keyops_drill_requests | length == 0 if __keyops_drill.state == 'lost' else not ansible_check_mode)
 
     - name: Complete the drill

@@ -29,7 +29,7 @@
         fail_msg: Give your name in the recovery group with -e keyops_agent=NAME.
         quiet: true
 
-    # So that whoever enrols again, for a new certificate, does not get other keys.
+    # An agent who enrols again to get a new certificate must keep the same keys.
     - name: Use the card of an earlier enrolment
       ansible.builtin.include_vars: "{{ __keyops_noted_keys }}"
       when: keyops_agent_encryption_key is undefined and __keyops_noted_keys is file

@@ -19,7 +19,7 @@
         - name: Generate, archive and certify
           ansible.builtin.import_role:
             name: keyops.lifecycle.provision
-            rolespec_validate: false  # a task for each host; the modules validate the variables that they use
+            rolespec_validate: false  # it would cost a task per host; the modules validate the variables that they use
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

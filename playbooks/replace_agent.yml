@@ -62,7 +62,7 @@
       check_mode: true
       register: __keyops_looked_at
       changed_when: false
-      # One bad share must not hold back the others: the real run reports it.
+      # One invalid share must not block the others; the real run reports it.
       failed_when: __keyops_looked_at.successor_id is undefined
 
     - name: Ask whether to continue

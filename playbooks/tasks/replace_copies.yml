@@ -7,7 +7,7 @@
     keyops_rotate_only: "{{ __keyops_affected }}"
     __keyops_items: "{{ keyops_keys | selectattr('key', 'in', __keyops_affected) | list }}"
   block:
-    # Each is due because it is banned, or is named because only this host knows it.
+    # A banned key is due for rotation. A key that only this host knows is selected by its key ID.
     - name: Rotate them
       ansible.builtin.include_role:
         name: keyops.lifecycle.rotate

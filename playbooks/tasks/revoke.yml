@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Each issuer of the inventory revokes those of __keyops_to_revoke that are its own.
+# Each issuer in the inventory revokes those certificates in __keyops_to_revoke that it has issued.
 - name: Revoke the certificates
   ansible.builtin.include_role:
     name: keyops.lifecycle.certify

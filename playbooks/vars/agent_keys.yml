@@ -3,27 +3,27 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# The keys of the agent whose machine this is.
+# The keys of the agent who runs this playbook on their own machine.
 ansible_python_interpreter: "{{ ansible_playbook_python }}"
 ansible_become: false  # overrides the inventory's variable, which the keyword does not
-# Where enrol has made them.
+# The directory in which enrol has generated the keys.
 __keyops_own: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
-# It notes there which of them are on a card.
+# enrol records in this file which keys are on a smart card.
 __keyops_noted: "{{ (lookup('ansible.builtin.file', __keyops_own ~ '/places.yml') | from_yaml) if (__keyops_own ~ '/places.yml') is file else {} }}"
 __keyops_own_encryption_key: >-
   {{ keyops_agent_encryption_key | default(__keyops_noted.keyops_agent_encryption_key | default(__keyops_own ~ '/encryption.key')) }}
 __keyops_own_signing_key: "{{ keyops_agent_signing_key | default(__keyops_noted.keyops_agent_signing_key | default(__keyops_own ~ '/signing.key')) }}"
 __keyops_own_post_quantum_key: "{{ keyops_agent_post_quantum_key | default(__keyops_noted.keyops_agent_post_quantum_key | default('')) }}"
-# Keys in files have a passphrase, keys on a smart card its PIN.
+# Keys in files have a passphrase, and keys on a smart card have a PIN.
 __keyops_on_card: "(?i)pkcs11:"
 __keyops_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
 __keyops_in_file: "{{ keyops_agent_passphrase | default(omit, true) }}"
-# Without a terminal Ansible takes the word None for what was typed: as a PIN it would cost the card a try.
+# Without a terminal, a prompt yields the string None. Used as a PIN, it would cost one of the card's attempts.
 __keyops_in_card: "{{ keyops_agent_pin | default(keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) | default(omit, true) }}"
 __keyops_wrapping: >-
   {{ keyops_agent_wrapping_key
      | default(__keyops_noted.keyops_agent_wrapping_key | default((__keyops_own ~ '/wrapping.key') if (__keyops_own ~ '/wrapping.key') is file else '')) }}
-# Said after each step that signs something for others.
+# The message after each step that signs a statement for other people.
 __keyops_pass_on: >-
   {{ (' If ' ~ keyops_vault.path ~ ' is a copy of the vault, pass it to the next agent, and finally to the administrator for the playbook merge: '
       ~ 'only this copy has what you signed.') if keyops_vault.path is defined else '' }}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Listing records, register and requests takes the duty migrator on a vault server.
+# Listing records, the signing register and recovery requests requires the duty migrator on a vault server.
 __keyops_officer_vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
 __keyops_everybody: "{{ groups['all'] | map('extract', hostvars) }}"
 __keyops_all_issuers: >-

@@ -5,7 +5,7 @@
 ---
 __keyops_groups_of_hosts: >-
   {{ groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | flatten(levels=1) | unique }}
-# Today's recovery groups: those of all hosts, or the controller's own if the inventory has no host with any.
+# The current recovery groups: those of all hosts, or the controller's own if no host in the inventory has any.
 __keyops_all_groups: "{{ __keyops_groups_of_hosts or keyops_recovery_groups | default([]) }}"
 __keyops_vaults: >-
   {{ [keyops_vault] if keyops_vault is defined

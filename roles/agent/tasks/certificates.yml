@@ -13,7 +13,7 @@
     encryption_certificate: "{{ keyops_agent_dir }}/encryption.pem"
     wrapping_request: "{{ keyops_agent_dir ~ '/wrapping.csr' if keyops_agent_wrapping_key else omit }}"
     wrapping_certificate: "{{ keyops_agent_dir ~ '/wrapping.pem' if keyops_agent_wrapping_key else omit }}"
-    # What a card does not open is found out now, and not when a key is lost.
+    # Test now that the card can decrypt, and not only when a key must be recovered.
     encryption_key: "{{ keyops_agent_encryption_key if keyops_agent_encryption_key is match(keyops_agent_on_card) else omit }}"
     encryption_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_encryption_key is match(__keyops_agent_wants_pin) else omit }}"
     wrapping_key: "{{ keyops_agent_wrapping_key if keyops_agent_wrapping_key is match(keyops_agent_on_card) else omit }}"

@@ -16,7 +16,7 @@
 
 - name: Write the public file for the officer
   ansible.builtin.import_tasks: hand_over.yml
-  # Where a check run would make certificates, there is nothing to hand over yet.
+  # In check mode, certificates that would be issued do not exist, so the file for the officer cannot be written.
   when: not (ansible_check_mode and (keyops_agent_certified is changed or __keyops_agent_post_quantum is changed))
 
 - name: Warn of mistakes in the inventory

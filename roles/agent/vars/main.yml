@@ -16,7 +16,7 @@ __keyops_agent_purposes:
     usage: key_transport
     algorithm: "{{ keyops_agent_wrapping_algorithm }}"
 
-# A key file has a passphrase, a card a PIN.
+# A key file has a passphrase, and a smart card has a PIN.
 __keyops_agent_keys: >-
   {{ __keyops_agent_purposes | selectattr('key') | keyops.lifecycle.agent_keys(keyops_agent, keyops_agent_dir,
      {'passphrase': keyops_agent_passphrase | default(none), 'pin': __keyops_agent_card_pin | default(none, true),
@@ -24,7 +24,8 @@ __keyops_agent_keys: >-
 keyops_agent_on_card: "(?i)pkcs11:"
 __keyops_agent_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
 __keyops_agent_places: "{{ __keyops_agent_purposes | map(attribute='key') | list + [keyops_agent_post_quantum_key] }}"
-# What was typed is the PIN when no key is in a file. Without a terminal that is the word None, which would cost the card a try.
+# If no key is in a file, the typed secret is the PIN. Without a terminal it is the string None, which would cost one of the card's
+# attempts.
 __keyops_agent_card_pin: >-
   {{ keyops_agent_pin | default('' if __keyops_agent_places | select | reject('match', keyops_agent_on_card) | length > 0
                                 else keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) }}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Only what cannot harm: modes lose bits, and a file gets the owner that keyops_keys or the policy names.
+# Only harmless fixes: permission bits are removed, and a file gets the owner that keyops_keys or the policy names.
 - name: Fix the permissions of key files
   keyops.lifecycle.private_key_permissions:
     keys: "{{ keyops_audit.audit.repairs[inventory_hostname] }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Before any host is asked: whether the folder __keyops_audit_folder can take the outcome, or the report.
+# Check, before any host is contacted, that the audit's result or report can be written to __keyops_audit_folder.
 - name: Require an absolute path for the output directory
   ansible.builtin.assert:
     that: (__keyops_audit_folder | default('', true)).startswith('/')

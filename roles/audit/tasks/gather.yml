@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# A host that cannot be reached or asked is a finding, and keeps no other host from being audited.
+# An unreachable or failing host becomes a finding, and does not stop the audit of the others.
 - name: Scan the host for keys
   keyops.lifecycle.private_key_info:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"

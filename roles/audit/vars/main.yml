@@ -3,20 +3,20 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 __keyops_audit_everywhere: "{{ ansible_play_hosts_all | map('extract', hostvars) }}"
-# Of the whole inventory: the vault also has the keys of hosts that are not audited.
+# The groups of the whole inventory, because the vault also has the keys of hosts that are not audited.
 __keyops_audit_groups: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
       + [keyops_recovery_groups | default([])]) | flatten(levels=1) | unique }}
 # The default of keyops_audit_paths: not every host has all of them. Other paths are reported if they are missing.
 __keyops_audit_usual_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
-# The inventory's folder that a folder lies in. Ansible passes over what begins with a dot.
+# The inventory directory that contains the output directory, if any. Ansible skips names that begin with a dot.
 __keyops_audit_read_by_ansible: >-
   {%- for source in ansible_inventory_sources | default([]) | select('directory') | map('realpath')
         if (__keyops_audit_folder | realpath ~ '/').startswith(source.rstrip('/') ~ '/')
         and '/.' not in (__keyops_audit_folder | realpath)[source | length:] -%}
   {%- if loop.first -%}{{ source }}{%- endif -%}
   {%- endfor -%}
-# Beside the inventory; where that is a folder, beside this folder, in which Ansible would read every file as an inventory.
+# The directory that contains the inventory. It is never an inventory directory itself, where Ansible would parse every file.
 __keyops_audit_parent: >-
   {%- set place = namespace(folder=inventory_dir | default('', true) | string) -%}
   {%- for source in ansible_inventory_sources | default([]) | select('directory') | sort | reverse

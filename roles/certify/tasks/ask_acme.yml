@@ -20,7 +20,7 @@
           {%- endfor -%}
           {{ orders }}
       register: __keyops_acme_orders
-      # The others go on; acme_certificates then fails for those that were refused.
+      # Continue with the accepted orders; acme_certificates then fails for the refused ones.
       failed_when: __keyops_acme_orders is not changed
 
     - name: Publish the challenges
@@ -41,7 +41,7 @@
       ansible.builtin.set_fact:
         __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_unissued | join(', ') ~ ': ' ~ __keyops_cause] }}"
       vars:
-        # Not ansible_failed_result: a task of the user's may have hidden it with no_log.
+        # Do not use ansible_failed_result, which no_log in one of the user's tasks may have hidden.
         __keyops_cause: >-
           {{ __keyops_issued.msg | default(__keyops_acme_orders.msg if __keyops_acme_orders is not changed
                                            else 'the challenges were not published; see the failed task') }}

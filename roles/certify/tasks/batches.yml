@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Sets __keyops_signed to the CA's reply for each CSR. Not run_once: that would fail all hosts with the first.
+# Set __keyops_signed to the CA's reply for each CSR. With run_once, a failure of the first host would fail all hosts.
 - name: Note which CSRs wait for a CA
   ansible.builtin.set_fact:
     __keyops_at_cas: "{{ __keyops_waiting_rows | selectattr('batch') | list }}"

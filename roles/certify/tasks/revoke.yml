@@ -8,7 +8,7 @@
   ansible.builtin.set_fact:
     __keyops_revocation_attempts: []
 
-# By number: Ansible hands the items of a loop to callbacks, and an issuer may have a passphrase.
+# Loop over indexes: Ansible passes the items of a loop to callbacks, and an issuer may have a passphrase.
 - name: Request revocation from each issuer
   ansible.builtin.include_tasks: offer_revocation.yml
   loop: "{{ range(__keyops_revocations | length) | list }}"

@@ -8,7 +8,7 @@
   ansible.builtin.include_tasks: batches.yml
   when: __keyops_waiting_rows | selectattr('batch') | length > 0
 
-# By number: Ansible hands the items of a loop to callbacks, and an issuer may have a passphrase.
+# Loop over indexes: Ansible passes the items of a loop to callbacks, and an issuer may have a passphrase.
 - name: Get the certificates of each issuer
   ansible.builtin.include_tasks: issue.yml
   loop: "{{ range(__keyops_issuers | length) | list }}"

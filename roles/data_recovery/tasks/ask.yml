@@ -15,7 +15,7 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_request
 
-# They may be copied while the agents decide, so one that is missing is no error yet.
+# The sources may be copied while the agents decide, so a missing one is not an error yet.
 - name: Check that the sources exist
   ansible.builtin.stat:
     path: "{{ item | regex_replace('(?<=.)/+$', '') }}"

@@ -2,8 +2,8 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Without sources: it opens the keys, and looks at nothing else, so what a killed run left is in no way. What it refuses in
-# check mode is no event.
+# Without sources, the module only unwraps the keys, so the leftovers of a killed run do not interfere. A refusal in check mode is not
+# logged.
 - name: Wait for the approvals
   keyops.lifecycle.data_recovery:
     vault: "{{ keyops_vault }}"

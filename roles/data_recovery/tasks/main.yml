@@ -20,7 +20,7 @@
     tasks_from: requester.yml
     public: true
 
-# Whose signature it is, data_recovery judges below: the requester's, or by the event log that of a key that was replaced.
+# data_recovery validates the signer below. It must be the requester, or a replaced key of the requester according to the event log.
 - name: Check whether the directory is already sealed
   keyops.lifecycle.data_recovery_info:
     folders:
@@ -45,8 +45,8 @@
     - not (__keyops_data_done | bool)
     - not __keyops_data_before.request_open
 
-# The run that has just asked needs not look for approvals, unless it is to wait for them. What is sealed is compared with
-# the sources, and with the event log, whose newest event of the request names the summary.
+# The run that has just created the recovery request checks for approvals only if it must wait for them. A sealed directory is compared with
+# the sources and with the event log, whose newest event for the request names the summary.
 - name: Decrypt
   ansible.builtin.include_tasks: decrypt.yml
   when:

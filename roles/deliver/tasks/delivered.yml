@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# For the roles that make and archive keys: what this role has handed over and removed does not belong here any more.
+# For the roles that generate and archive keys: a key that this role has delivered and removed is no longer expected on the host.
 - name: Find the keys that were already delivered
   keyops.lifecycle.key_export_info:
     keys: "{{ keyops_exports | keyops.lifecycle.exported_keys }}"

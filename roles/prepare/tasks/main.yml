@@ -14,7 +14,7 @@
     __keyops_to_install: "{{ __keyops_libraries }}"
   when: not keyops_has_tokens | bool
 
-# The Python that the modules run with there is made here, so this is done with the system's own.
+# This creates the Python environment in which the modules run on such a host, so it uses the system's Python.
 - name: Prepare a host with tokens
   ansible.builtin.include_tasks: tokens.yml
   vars:

@@ -30,7 +30,7 @@
           {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
           To use other package names, set keyops_packages and keyops_token_packages.
 
-# A host may have several Pythons, and Ansible may have found another than the one that the packages are for.
+# A host may have several Python installations, and Ansible may have discovered one that the packages are not for.
 - name: Check that the modules' Python interpreter can import the libraries
   ansible.builtin.command:
     argv: ["{{ ansible_facts.python.executable }}", -c, "import {{ __keyops_needed }}"]

@@ -13,7 +13,7 @@
     creates: "{{ keyops_token_python }}"
   become: true
 
-# A question, not a step: what it fails with decides whether the next task installs anything.
+# This is only a probe: its error decides whether the next task installs anything.
 - name: Check whether python-pkcs11 is installed
   ansible.builtin.command:
     argv: ["{{ keyops_token_python }}", -c, import pkcs11]

@@ -10,7 +10,7 @@
   become: true
   when: keyops_wheels is defined
 
-# For a host that reaches no package index.
+# For a host that cannot reach a package index.
 - name: Copy the wheels to the host
   ansible.builtin.copy:
     src: "{{ keyops_wheels }}/"

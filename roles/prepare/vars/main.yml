@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# By package manager: the libraries under the distribution's names, and what helps where it does not find them.
+# By package manager: the distribution's names of the libraries, and the remedy if it cannot find them.
 __keyops_distributions:
   apt:
-    packages: [python3-cryptography, python3-pycryptodome]  # which has the namespace Cryptodome there
+    packages: [python3-cryptography, python3-pycryptodome]  # this package provides the namespace Cryptodome
     remedy: The host's package lists may be missing or outdated; run apt-get update.
   dnf: &dnf
     packages: [python3-cryptography, python3-pycryptodomex]

@@ -16,6 +16,6 @@
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_provisioned
-  # A lost key fails the host at the end of rest.yml, with a message that does not drown in the results.
+  # A lost key fails the host at the end of rest.yml, where the message is not buried in the results.
   failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
-  when: keyops_keys != []  # the module refuses what is not a list
+  when: keyops_keys != []  # the module refuses a value that is not a list

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Even a skipped task costs each host time and a line of output, so all that only some hosts need is in rest.yml.
+# Even a skipped task costs time and a line of output per host, so tasks that only some hosts need are in rest.yml.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict }}"

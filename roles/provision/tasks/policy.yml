@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Before anything is generated: csr would notice only keys that want a certificate.
+# Check before any key is generated, because csr would notice only keys that need a certificate.
 - name: Fail if the policy requires archiving a key that would not be archived
   ansible.builtin.assert:
     that: __keyops_unarchived | length == 0

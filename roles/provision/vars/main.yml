@@ -6,10 +6,10 @@ __keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyop
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
-# The keys that the policy wants archived, and that nobody would archive. The modules report an empty policy file.
+# The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file.
 __keyops_unarchived: >-
   {{ [] if keyops_policy | default(none) in [none, ''] else keyops_keys | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups) }}
-# With the lookup, because Ansible evaluates every variable that an expression names, even in a branch that is not taken.
+# Use the lookup, because Ansible evaluates every variable that an expression names, even in a branch that is not taken.
 __keyops_prepares: >-
   {{ keyops_tokens != [] or __keyops_delivers | bool
      or (keyops_policy is defined and lookup('ansible.builtin.vars', '__keyops_unarchived') | length > 0) }}

@@ -8,12 +8,12 @@
     only_if_strict: true
   run_once: true
 
-# The first run asks for the keys, and a later one puts them back. A kill anywhere leaves the request open, so that the next run
-# goes on with it.
+# The first run requests the keys, and a later run restores them. A killed run leaves the recovery request open, and the next run continues
+# with it.
 - name: Find the host's lost keys
   ansible.builtin.import_tasks: look.yml
 
-# Others may go through them, for services that own files in them. The vault knows these places, so none is mistyped.
+# Other users may traverse them, because services own files in them. The vault has these paths too, so none is mistyped.
 - name: Recreate the key directories
   ansible.builtin.file:
     path: "{{ item }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# A key on a token, and a certificate that is given as text, are the user's own affair.
+# The user manages a key on a token, and a certificate that is given as PEM text.
 - name: Prepare the requester's key and certificate files
   when:
     - not keyops_requester_key.startswith('pkcs11:')

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Beside the inventory; where that is a folder, beside this folder, in which Ansible would read every file as an inventory.
+# Next to the inventory. It is never inside an inventory directory, where Ansible would parse every file.
 keyops_audit_dir: >-
   {%- set place = namespace(folder=inventory_dir | default('', true) | string) -%}
   {%- for source in ansible_inventory_sources | default([]) | select('directory') | sort | reverse

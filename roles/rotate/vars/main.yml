@@ -3,22 +3,22 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 __keyops_only: "{{ keyops_rotate_only.split(',') | select | list if keyops_rotate_only is string else keyops_rotate_only }}"
-# What the modules of rotation take of the host's keys.
+# The host's keys, with the options that the rotation modules accept.
 __keyops_rotation_keys: >-
   {{ (keyops_keys if not keyops_rotate_only else keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_only)))
      | keyops.lifecycle.key_options('key_rotation', keyops_issuer) }}
-# The successors, as items like those of keyops_keys: the same options, at the place and with the request of a successor.
+# The successors, as items like those of keyops_keys: the same options, with the successor's location and CSR.
 __keyops_successors: >-
   {{ keyops_keys | keyops.lifecycle.successor_keys(keyops_rotation.results | default([]), __keyops_rotation_keys) }}
 __keyops_switching: "{{ keyops_rotation.results | default([]) | selectattr('state', 'in', ['due', 'waiting', 'ready', 'switched']) | length > 0 }}"
 __keyops_has_services: "{{ keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0 }}"
-# The keys whose certificates are renewed. Without an issuer, the tasks that certify successors are one.
+# The keys whose certificates are renewed. Without an issuer, the user's tasks that certify successors act as one.
 __keyops_renewed_paths: "{{ keyops_rotation.results | default([]) | selectattr('state', 'eq', 'renew') | map(attribute='key') | list }}"
 __keyops_renewed_keys: >-
   {{ [{'issuer': keyops_issuer or ({'tasks': keyops_rotation_certify} if keyops_rotation_certify is defined else {})}]
      | product(keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_renewed_paths)) | selectattr('request', 'defined'), [{'renew': true}])
      | map('combine') | selectattr('issuer') | list }}
-# What this run cannot do.
+# The work that this run cannot do.
 __keyops_left_undone: >-
   {{ [keyops_rotation.lost | default('', true)] | select | list
      + keyops_rotation.results | default([]) | selectattr('state', 'eq', 'shared') | map(attribute='problem') | list
@@ -27,7 +27,7 @@ __keyops_left_undone: >-
        | product(['is due again, since this run only finished an earlier rotation. Run it once more']) | map('join', ' ') | list
      + __keyops_renewed_paths | difference(__keyops_renewed_keys | map(attribute='key'))
        | product(['must be renewed, but lacks request or issuer in keyops_keys. Set both, or replace its certificate yourself']) | map('join', ' ') | list }}
-# By the path of a key and of its successor, the certificate that an ACME order replaces.
+# The certificate that an ACME order replaces, by the path of the key and of its successor.
 __keyops_renewal_ids: >-
   {{ keyops_rotation.results | default([]) | items2dict('key', 'renewal_id')
      | combine(keyops_rotation.results | default([]) | items2dict('next', 'renewal_id')) }}

@@ -12,7 +12,7 @@
   loop_control:
     label: "{{ item.0 }}/{{ item.1.name }}"
 
-# Each user writes the metrics of the own jobs only, and makes no file beside them.
+# Each user can write only the metrics files of their own jobs, and cannot create other files in the directory.
 - name: Create the jobs' metrics files
   ansible.builtin.file:
     path: "{{ keyops_schedule_metrics_dir }}/keyops_{{ item.name }}.prom"

@@ -93,7 +93,7 @@
     path: "{{ item.0 }}"
     get_checksum: false
   register: __keyops_schedule_environment_files
-  # Under cron the job's user reads it, under systemd root does.
+  # With cron, the job's user reads the file; with systemd, root does.
   loop: >-
     {{ __keyops_schedule_present | rejectattr('environment_file', 'eq', '')
        | map(attribute='environment_file') | zip(__keyops_schedule_present | rejectattr('environment_file', 'eq', '')

@@ -18,7 +18,7 @@
     - __keyops_schedule_systemd | bool
     - keyops_schedule_start | bool
 
-# The state with the head of the log, and the logs, stay.
+# The jobs' state, with the head of the event log, and their log files are kept.
 - name: Remove obsolete units and crontabs
   ansible.builtin.file:
     path: "{{ item }}"

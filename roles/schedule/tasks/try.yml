@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The configuration is not written yet, so a job that cannot run stays as it was.
+# The new configuration is not written yet, so a job that fails this test keeps its old one.
 - name: Test each job as its user
   ansible.builtin.command:
     argv: >-

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# What a job has that does not say otherwise; meta/argument_specs.yml says the same (tests/unit/roles compares them).
+# The defaults of a job. meta/argument_specs.yml repeats them, and tests/unit/roles compares the two.
 __keyops_schedule_job_defaults:
   state: present
   playbook: keyops.lifecycle.archive
@@ -29,7 +29,7 @@ __keyops_schedule_systemd: >-
   {{ ansible_facts.service_mgr == 'systemd' if keyops_schedule_with == 'auto' else keyops_schedule_with == 'systemd' }}
 __keyops_schedule_runner: "{{ keyops_schedule_python }} -IB {{ keyops_schedule_library_dir }}/keyops_job"
 
-# Files of jobs that exist and are not wanted.
+# The existing files of jobs that are no longer declared.
 __keyops_schedule_surplus: >-
   {{ __keyops_schedule_found.files | map(attribute='path')
      | select('in', __keyops_schedule_possible) | reject('in', __keyops_schedule_wanted) }}
@@ -43,5 +43,5 @@ __keyops_schedule_wanted: >-
      if __keyops_schedule_systemd | bool
      else [__keyops_schedule_crontabs] | product(__keyops_schedule_present | map(attribute='name')) | map('join') }}
 
-# What could end a word, a line or a string in a crontab or a unit, or mean something there.
+# Exclude every character that could end a word, line or string in a crontab or unit, or has a special meaning there.
 __keyops_schedule_safe_path: "/[A-Za-z0-9._/-]+"

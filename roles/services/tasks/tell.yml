@@ -16,7 +16,7 @@
       loop: "{{ (__keyops_pending | map(attribute='reload') | flatten + __keyops_restarted) | unique }}"
       loop_control:
         loop_var: __keyops_service
-  always:  # one unknown name must not keep the others on their old keys
+  always:  # one unknown service must not leave the others with their old keys
     - name: Reload or restart the running services
       ansible.builtin.service:
         name: "{{ __keyops_service }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# A role that includes this may set __keyops_changed_keys, and __keyops_rotated_keys for those that its handler announces.
+# A role that includes this file may set __keyops_changed_keys, and __keyops_rotated_keys for the keys that its handler announces.
 - name: Update the copies of certificates, and find the keys that services have not loaded
   keyops.lifecycle.key_services:
     keys: "{{ __keyops_served_keys }}"

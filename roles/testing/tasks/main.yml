@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Agents that approve by themselves meet only a vault that was made for them, and hosts that know no other.
+# These agents approve automatically, so they may only be used with their own vault, and with hosts that have no other.
 - name: Reject a host whose inventory has a vault
   ansible.builtin.assert:
     that: hostvars[inventory_hostname].keyops_vault | default(__keyops_testing_vault) == __keyops_testing_vault

@@ -5,7 +5,7 @@
 - name: Create the vault and its agents on the controller
   delegate_to: localhost
   run_once: true
-  check_mode: false  # so that a check run of the role under test finds them
+  check_mode: false  # so that the role under test finds them in check mode
   vars:
     ansible_connection: local
     ansible_become: false

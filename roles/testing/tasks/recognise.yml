@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The first event of a vault never changes. In one that this role made, it registers the signing keys of its own agents.
+# The first event of a vault never changes. In a vault that this role has created, it registers the signing keys of the role's agents.
 - name: Read the vault's log
   keyops.lifecycle.lifecycle_log_info:
     vault: "{{ __keyops_testing_vault }}"

@@ -19,7 +19,7 @@ __keyops_testing_recovery_groups:
         signing_certificate: "{{ lookup('ansible.builtin.file', keyops_testing_dir ~ '/agent-2-signing.pem') }}"
         wrapping_certificate: "{{ lookup('ansible.builtin.file', keyops_testing_dir ~ '/agent-2-wrapping.pem') }}"
 
-# The agents' keys have no passphrase: it would lie beside them.
+# The agents' keys have no passphrase, since it would be stored in the same directory.
 __keyops_testing_keys:
   - key: "{{ keyops_testing_dir }}/agent-1-encryption.key"
     usage: key_agreement

@@ -4,7 +4,7 @@
 ---
 - name: Enable an audit device if there is none
   keyops.lifecycle.vault_settings:
-    # Audit devices are the whole server's and are known in its root namespace only.
+    # Audit devices apply to the whole server, and are visible only in its root namespace.
     vault: "{{ keyops_vault_admin | combine({'namespace': ''}) }}"
     settings:
       - path: sys/audit/{{ keyops_vault_prefix }}

@@ -9,7 +9,7 @@
     secret_id_of: "{{ __keyops_vault_lasting | first | default(omit) }}"
   register: __keyops_vault_made
   vars:
-    # All but the destroyer's secret IDs are good for the same time.
+    # The secret IDs of all AppRoles except the destroyer's have the same lifetime.
     __keyops_vault_lasting: >-
       {{ (keyops_vault_duties | reject('eq', 'destroyer') | list
           + keyops_vault_agents | map(attribute='agent_id') | map('regex_replace', '^', 'agent-') | list)
@@ -21,7 +21,7 @@
       {{ 'A new secret ID never expires.' if __keyops_vault_made.secret_id_seconds == 0 else
          'A new secret ID is valid for %g %s.' % ((__keyops_vault_made.secret_id_seconds / unit.value) | round(1), unit.key) }}
   vars:
-    # The largest of which there are two.
+    # The largest unit that the lifetime contains at least twice.
     unit: >-
       {{ {'days': 86400, 'hours': 3600, 'minutes': 60} | dict2items
          | selectattr('value', 'le', __keyops_vault_made.secret_id_seconds / 2) | first | default({'key': 'seconds', 'value': 1}) }}

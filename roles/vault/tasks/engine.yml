@@ -11,7 +11,7 @@
           type: kv
           options:
             version: "2"
-      # An object has one version, and is written only by who says that there is none.
+      # Each object has one version, and a write succeeds only if the object does not exist yet.
       - path: "{{ __keyops_vault_mount }}/config"
         data:
           cas_required: true
@@ -20,7 +20,7 @@
       - path: sys/auth/{{ keyops_vault_auth_mount }}
         data:
           type: approle
-      # The server cuts secret IDs to this without a word.
+      # The server silently limits the lifetime of secret IDs to this value.
       - path: sys/mounts/auth/{{ keyops_vault_auth_mount }}/tune
         at_least: true
         data:
