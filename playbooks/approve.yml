@@ -63,15 +63,15 @@
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
         allow_file: "{{ keyops_agent_allow_file | default(false) }}"
       check_mode: true
-      register: __keyops_looked_at
+      register: __keyops_preview
       changed_when: false
       when: not (keyops_approve_without_asking | default(false) | bool)  # only the confirmation prompt needs this
 
     - name: Ask whether to approve
       ansible.builtin.pause:
         prompt: |
-          The recovery request is valid. It asks for {{ __keyops_looked_at.results | length }} key(s):
-          {% for row in __keyops_looked_at.results %}
+          The recovery request is valid. It asks for {{ __keyops_preview.results | length }} key(s):
+          {% for row in __keyops_preview.results %}
             {{ row.key_id }} ({{ row.usages | join(', ') if row.groups else 'NOT among those you can release' }})
           {% for from in row.places %}
               archived from {{ from.host }}:{{ from.place }}
@@ -80,18 +80,18 @@
               goes to {{ row.target }}
           {% endif %}
           {% endfor %}
-            of owner:  {{ __keyops_looked_at.key_owner }}
-            to host:   {{ __keyops_looked_at.host }}
-            because:   {{ __keyops_looked_at.reason }}
-            asked by:  {{ __keyops_looked_at.requester.subject | truncate(300) }}
-                       (key ID {{ __keyops_looked_at.requester.key_id }})
+            of owner:  {{ __keyops_preview.key_owner }}
+            to host:   {{ __keyops_preview.host }}
+            because:   {{ __keyops_preview.reason }}
+            asked by:  {{ __keyops_preview.requester.subject | truncate(300) }}
+                       (key ID {{ __keyops_preview.requester.key_id }})
           Type the first 8 characters of the request ID to release your shares, anything else to refuse
       register: __keyops_answer
       when: not (keyops_approve_without_asking | default(false) | bool)
 
     - name: Check the agent's confirmation
       ansible.builtin.assert:
-        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.request_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_preview.request_id[:8]
         fail_msg: >-
           Nothing was released: the first 8 characters of the request ID were not typed. To approve, run the playbook in a terminal and type them.
         quiet: true

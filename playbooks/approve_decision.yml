@@ -52,7 +52,7 @@
         post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: __keyops_looked_at
+      register: __keyops_preview
       changed_when: false
 
     - name: Ask whether to approve
@@ -60,33 +60,33 @@
         # The keys come first, so that a long list does not push the summary off the screen.
         prompt: |
           The decision covers these keys:
-          {% for row in __keyops_looked_at.covered_keys %}
+          {% for row in __keyops_preview.covered_keys %}
             {{ row.key_id }} {{ row.host }}:{{ row.key }} of {{ row.key_owner }}
           {% endfor %}
           {{ {'destroy': 'PERMANENTLY DESTROY', 'lift_hold': 'RELEASE all holds on', 'retire': 'DESTROY replaced shares of',
               'retire_revision': 'DESTROY all shares of a group that has lost its quorum in',
               'protect': 'DESTROY shares without a post-quantum layer in'}[
-             __keyops_looked_at.purpose] }} the archive of
-          {{ __keyops_looked_at.key_count }} key(s):
-          {% for owner in __keyops_looked_at.key_owners %}
+             __keyops_preview.purpose] }} the archive of
+          {{ __keyops_preview.key_count }} key(s):
+          {% for owner in __keyops_preview.key_owners %}
             {{ owner.key_count }} of {{ owner.key_owner }}
           {% endfor %}
-          {% for agent in __keyops_looked_at.former_agents %}
+          {% for agent in __keyops_preview.former_agents %}
             {{ agent.key_count }} with old shares of {{ agent.name }}, who has been replaced
           {% endfor %}
-          because:   {{ __keyops_looked_at.reason }}
-          {% for hold in __keyops_looked_at.holds %}
+          because:   {{ __keyops_preview.reason }}
+          {% for hold in __keyops_preview.holds %}
           held:      {{ hold.key_count }} key(s), {{ hold.reason }}
           {% endfor %}
-          asked by:  {{ __keyops_looked_at.requester.subject | truncate(300) }}
-                     (key ID {{ __keyops_looked_at.requester.key_id }})
+          asked by:  {{ __keyops_preview.requester.subject | truncate(300) }}
+                     (key ID {{ __keyops_preview.requester.key_id }})
           Type the first 8 characters of the decision ID to approve, anything else to refuse
       register: __keyops_answer
       when: not (keyops_approve_without_asking | default(false) | bool)
 
     - name: Check the agent's confirmation
       ansible.builtin.assert:
-        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.decision_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_preview.decision_id[:8]
         fail_msg: >-
           Nothing was approved: the first 8 characters of the decision ID were not typed. To approve, run the playbook in a terminal and type them.
         quiet: true
@@ -98,8 +98,8 @@
     - name: Show the next step
       ansible.builtin.debug:
         msg: >-
-          {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ __keyops_looked_at.purpose }}, for {{ __keyops_looked_at.key_count }} key(s) of
-          {{ __keyops_looked_at.key_owners | map(attribute='key_owner') | join(', ') }}.
+          {{ 'Would be approved' if ansible_check_mode else 'Approved' }}: {{ __keyops_preview.purpose }}, for {{ __keyops_preview.key_count }} key(s) of
+          {{ __keyops_preview.key_owners | map(attribute='key_owner') | join(', ') }}.
           If this vault is a copy, give it to the next agent, or back to the administrator for the playbook merge.
 
     - name: Warn of mistakes in the inventory

@@ -55,24 +55,24 @@
         post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: __keyops_looked_at
+      register: __keyops_preview
       changed_when: false
       # One invalid share must not block the others; the real run reports it.
-      failed_when: __keyops_looked_at.successor_id is undefined
+      failed_when: __keyops_preview.successor_id is undefined
 
     - name: Ask whether to hand over
       ansible.builtin.pause:
         prompt: |
-          {{ __keyops_looked_at.results | selectattr('changed') | length }} share(s) would go to {{ __keyops_looked_at.successor }}:
+          {{ __keyops_preview.results | selectattr('changed') | length }} share(s) would go to {{ __keyops_preview.successor }}:
           whoever holds them can approve the recovery of these keys instead of you.
           Ask your successor for the agent ID, in person. Type its first 8 characters to hand over, anything else to refuse
       register: __keyops_answer
       when: &asked >-
-        __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
+        __keyops_preview.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
 
     - name: Check the agent's confirmation
       ansible.builtin.assert:
-        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_preview.successor_id[:8]
         fail_msg: >-
           Nothing was handed over: the input does not match the successor's agent ID. Run the playbook in a terminal. If the successor told
           you these characters, keyops_successor_file has somebody else's certificates.
@@ -92,7 +92,7 @@
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_handover.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
-          handed to {{ __keyops_handover.successor }}, who then runs the playbook take_over with keyops_predecessor={{ keyops_agent }}.{{ __keyops_pass_on }}
+          handed to {{ __keyops_handover.successor }}, who then runs the playbook take_over with keyops_predecessor={{ keyops_agent }}.{{ __keyops_next_step }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -51,13 +51,13 @@
         signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
         signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
       check_mode: true
-      register: __keyops_looked_at
+      register: __keyops_preview
       changed_when: false
 
     - name: Ask whether to unfreeze
       ansible.builtin.pause:
         prompt: |
-          {% set row = __keyops_looked_at.results[0] %}
+          {% set row = __keyops_preview.results[0] %}
           Key {{ row.key_id }} ({{ row.usages | join(', ') }}) of {{ row.key_owners | join(', ') }} is frozen:
           {% for freeze in row.freezes %}
             {{ freeze.created }} {{ freeze.reason | truncate(300) }}
@@ -72,7 +72,7 @@
 
     - name: Check the agent's confirmation
       ansible.builtin.assert:
-        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.results[0].freeze_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_preview.results[0].freeze_id[:8]
         fail_msg: >-
           Nothing was signed: the first 8 characters of the freeze ID were not typed. To approve, run the playbook in a terminal and type them.
         quiet: true

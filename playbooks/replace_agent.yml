@@ -60,25 +60,25 @@
         post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: __keyops_looked_at
+      register: __keyops_preview
       changed_when: false
       # One invalid share must not block the others; the real run reports it.
-      failed_when: __keyops_looked_at.successor_id is undefined
+      failed_when: __keyops_preview.successor_id is undefined
 
     - name: Ask whether to continue
       ansible.builtin.pause:
         prompt: |
-          {{ keyops_lost_agent }} would be replaced by {{ __keyops_looked_at.successor }}, for {{ __keyops_looked_at.results | length }} share(s).
+          {{ keyops_lost_agent }} would be replaced by {{ __keyops_preview.successor }}, for {{ __keyops_preview.results | length }} share(s).
           Once a quorum has done this, the machine of {{ keyops_recipient }} CAN DECRYPT EVERY ONE OF THESE KEYS during its step.
-          Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
+          Agent ID of {{ keyops_recipient }}: {{ __keyops_preview.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
           Ask the successor for the agent ID, in person. Type its first 8 characters to continue, anything else to refuse
       register: __keyops_answer
       when: &asked >-
-        __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
+        __keyops_preview.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
 
     - name: Check the agent's confirmation
       ansible.builtin.assert:
-        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_preview.successor_id[:8]
         fail_msg: >-
           Nothing was released: the input does not match the successor's agent ID. Run the playbook in a terminal. If the successor told you
           these characters, keyops_successor_file has somebody else's certificates.
@@ -99,7 +99,7 @@
         msg: >-
           {{ __keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
           {{ 'reconstructed for ' ~ __keyops_repair.successor ~ ', who now runs the playbook take_over with keyops_predecessor=' ~ keyops_lost_agent
-             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_pass_on }}
+             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_next_step }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

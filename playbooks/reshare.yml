@@ -67,34 +67,34 @@
         post_quantum_key: "{{ __keyops_own_post_quantum_key | default(omit, true) }}"
         post_quantum_key_passphrase: "{{ __keyops_in_file }}"
       check_mode: true
-      register: __keyops_looked_at
+      register: __keyops_preview
       changed_when: false
       # One invalid share must not block the others; the real run reports it.
-      failed_when: __keyops_looked_at.successor_id is undefined
+      failed_when: __keyops_preview.successor_id is undefined
 
     - name: Ask whether to continue
       ansible.builtin.pause:
         prompt: |
-          {% for group in __keyops_looked_at.groups %}
+          {% for group in __keyops_preview.groups %}
           {{ group.name }} has {{ group.threshold }} of {{ group.agents | length }} agents now: {{ group.agents | join(', ') }}.
           {% endfor %}
           It would have {{ keyops_new_threshold }} of {{ __keyops_new_names | length }}: {{ __keyops_new_names | join(', ') }}.
-          {{ __keyops_looked_at.results | length }} share(s), of keys of {{ __keyops_owners | length }} owner(s): {{ __keyops_owners | join(', ') }}.
+          {{ __keyops_preview.results | length }} share(s), of keys of {{ __keyops_owners | length }} owner(s): {{ __keyops_owners | join(', ') }}.
           Once a quorum has done this, the machine of {{ keyops_recipient }} CAN DECRYPT EVERY ONE OF THESE KEYS during its step, and so can
           that of {{ keyops_prover }} while it verifies the new shares.
-          Agent ID of {{ keyops_recipient }}: {{ __keyops_looked_at.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
+          Agent ID of {{ keyops_recipient }}: {{ __keyops_preview.recipient_ids | join(', ') }}; compare it with what {{ keyops_recipient }} says.
           Ask the administrator for the group ID, in person. Type its first 8 characters to continue, anything else to refuse
       register: __keyops_answer
       when: &asked >-
-        __keyops_looked_at.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
+        __keyops_preview.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
       vars:
         __keyops_new_names: >-
           {{ lookup('keyops.lifecycle.agents', [lookup('ansible.builtin.env', 'PWD'), keyops_new_agents | expanduser] | path_join) | map(attribute='name') }}
-        __keyops_owners: "{{ __keyops_looked_at.results | map(attribute='key_owner') | unique | sort }}"
+        __keyops_owners: "{{ __keyops_preview.results | map(attribute='key_owner') | unique | sort }}"
 
     - name: Check the agent's confirmation
       ansible.builtin.assert:
-        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_looked_at.successor_id[:8]
+        that: __keyops_answer.user_input | default('') | trim | lower == __keyops_preview.successor_id[:8]
         fail_msg: >-
           Nothing was released: the input does not match the group ID. Run the playbook in a terminal. If the administrator told you these
           characters, keyops_new_agents or keyops_new_threshold differs from the inventory.
@@ -116,7 +116,7 @@
           {{ __keyops_repair.results | selectattr('changed') | length }} share(s) {{ 'would be' if ansible_check_mode else 'were' }}
           {{ 'generated. Every agent of the new group now runs the playbook take_over with keyops_group=' ~ keyops_group ~ ', ' ~ keyops_prover
              ~ ' last. Until then the new shares are unverified, so the old agents must keep their keys'
-             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_pass_on }}
+             if keyops_agent == keyops_recipient else 'released to ' ~ keyops_recipient ~ ', who runs this playbook last' }}.{{ __keyops_next_step }}
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -15,7 +15,7 @@
   gather_facts: false
   vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
-    __keyops_is_there: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
+    __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
     # The second list adds the certificates that follow from the issuer.
     __keyops_declared: "{{ keyops_keys | default([]) + keyops_keys | default([]) | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
   tasks:
@@ -34,7 +34,7 @@
       ansible.builtin.include_role:
         name: keyops.lifecycle.audit
         tasks_from: find.yml
-      when: __keyops_is_there | bool
+      when: __keyops_host_exists | bool
 
     - name: Confirm that its decryption keys are recoverable
       ansible.builtin.import_tasks: tasks/retirement_step.yml

@@ -66,11 +66,11 @@
     - name: Show the next step
       ansible.builtin.debug:
         msg: >-
-          {{ __keyops_right ~ ' share(s) are valid, and ' ~ ('would be ' if ansible_check_mode else 'were ') ~ 'accepted'
-             if __keyops_right | int > 0 else 'No share was left to take over' }}.
-          {{ __keyops_next }}.{{ __keyops_pass_on }}
+          {{ __keyops_valid_count ~ ' share(s) are valid, and ' ~ ('would be ' if ansible_check_mode else 'were ') ~ 'accepted'
+             if __keyops_valid_count | int > 0 else 'No share was left to take over' }}.
+          {{ __keyops_next }}.{{ __keyops_next_step }}
       vars:
-        __keyops_right: "{{ __keyops_takeover.results | rejectattr('problem') | length }}"
+        __keyops_valid_count: "{{ __keyops_takeover.results | rejectattr('problem') | length }}"
         __keyops_completion: "an administrator runs the playbook complete_handover with keyops_group={{ keyops_group | default('') }}"
         __keyops_next: >-
           {{ 'An administrator now replaces ' ~ keyops_predecessor ~ ' with ' ~ keyops_agent ~ ' in keyops_recovery_groups, and runs the '

@@ -37,7 +37,7 @@
       ansible.builtin.debug:
         msg: "{{ [headline, changes[:10], 'and %d more' % (changes | length - 10) if changes | length > 10 else []] | flatten }}"
       vars:
-        settings: "{{ __keyops_vault_audited.results | default([]) + __keyops_vault_engine.results + __keyops_vault_made.results }}"
+        settings: "{{ __keyops_vault_audited.results | default([]) + __keyops_vault_engine.results + __keyops_vault_duties_result.results }}"
         changes: "{{ settings | selectattr('changed') | map(attribute='path') | list }}"
         headline: >-
           {{ changes | length }} of {{ settings | length }} server settings {{ 'would change' if ansible_check_mode else 'changed' }}.

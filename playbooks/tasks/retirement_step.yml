@@ -9,7 +9,7 @@
     host: "{{ keyops_host }}"
     reason: "{{ keyops_reason }}"
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"
-    found: "{{ __keyops_searched | default(omit) if __keyops_is_there | bool else omit }}"
+    found: "{{ __keyops_searched | default(omit) if __keyops_host_exists | bool else omit }}"
     expendable: >-
       {{ keyops_keys | default([]) | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'truthy', true) | map(attribute='key') }}
     revoked: "{{ __keyops_revoked | default([]) }}"

@@ -7,13 +7,15 @@
 ansible_python_interpreter: "{{ ansible_playbook_python }}"
 ansible_become: false  # overrides the inventory's variable, which the keyword does not
 # The directory in which enrol has generated the keys.
-__keyops_own: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
+__keyops_agent_dir: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
 # enrol records in this file which keys are on a smart card.
-__keyops_noted: "{{ (lookup('ansible.builtin.file', __keyops_own ~ '/places.yml') | from_yaml) if (__keyops_own ~ '/places.yml') is file else {} }}"
+__keyops_enrolled: >-
+  {{ (lookup('ansible.builtin.file', __keyops_agent_dir ~ '/places.yml') | from_yaml) if (__keyops_agent_dir ~ '/places.yml') is file else {} }}
 __keyops_own_encryption_key: >-
-  {{ keyops_agent_encryption_key | default(__keyops_noted.keyops_agent_encryption_key | default(__keyops_own ~ '/encryption.key')) }}
-__keyops_own_signing_key: "{{ keyops_agent_signing_key | default(__keyops_noted.keyops_agent_signing_key | default(__keyops_own ~ '/signing.key')) }}"
-__keyops_own_post_quantum_key: "{{ keyops_agent_post_quantum_key | default(__keyops_noted.keyops_agent_post_quantum_key | default('')) }}"
+  {{ keyops_agent_encryption_key | default(__keyops_enrolled.keyops_agent_encryption_key | default(__keyops_agent_dir ~ '/encryption.key')) }}
+__keyops_own_signing_key: >-
+  {{ keyops_agent_signing_key | default(__keyops_enrolled.keyops_agent_signing_key | default(__keyops_agent_dir ~ '/signing.key')) }}
+__keyops_own_post_quantum_key: "{{ keyops_agent_post_quantum_key | default(__keyops_enrolled.keyops_agent_post_quantum_key | default('')) }}"
 # Keys in files have a passphrase, and keys on a smart card have a PIN.
 __keyops_on_card: "(?i)pkcs11:"
 __keyops_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
@@ -22,8 +24,9 @@ __keyops_in_file: "{{ keyops_agent_passphrase | default(omit, true) }}"
 __keyops_in_card: "{{ keyops_agent_pin | default(keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) | default(omit, true) }}"
 __keyops_wrapping: >-
   {{ keyops_agent_wrapping_key
-     | default(__keyops_noted.keyops_agent_wrapping_key | default((__keyops_own ~ '/wrapping.key') if (__keyops_own ~ '/wrapping.key') is file else '')) }}
+     | default(__keyops_enrolled.keyops_agent_wrapping_key
+               | default((__keyops_agent_dir ~ '/wrapping.key') if (__keyops_agent_dir ~ '/wrapping.key') is file else '')) }}
 # The message after each step that signs a statement for other people.
-__keyops_pass_on: >-
+__keyops_next_step: >-
   {{ (' If ' ~ keyops_vault.path ~ ' is a copy of the vault, pass it to the next agent, and finally to the administrator for the playbook merge: '
       ~ 'only this copy has what you signed.') if keyops_vault.path is defined else '' }}

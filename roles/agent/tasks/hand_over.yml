@@ -25,11 +25,11 @@
   ansible.builtin.copy:
     content: |
       # The playbooks for agents use these keys. The PIN is not here.
-      {{ __keyops_agent_noted | to_nice_yaml(width=1000) }}
+      {{ __keyops_agent_card_locations | to_nice_yaml(width=1000) }}
     dest: "{{ keyops_agent_dir }}/places.yml"
     mode: "0600"
   vars:
-    __keyops_agent_noted:
+    __keyops_agent_card_locations:
       keyops_agent_encryption_key: "{{ keyops_agent_encryption_key }}"
       keyops_agent_encryption_algorithm: "{{ keyops_agent_encryption_algorithm }}"
       keyops_agent_signing_key: "{{ keyops_agent_signing_key }}"
@@ -37,4 +37,4 @@
       keyops_agent_wrapping_key: "{{ keyops_agent_wrapping_key }}"
       keyops_agent_wrapping_algorithm: "{{ keyops_agent_wrapping_algorithm }}"
       keyops_agent_post_quantum_key: "{{ keyops_agent_post_quantum_key }}"
-  when: __keyops_agent_places | select('match', keyops_agent_on_card) | length > 0
+  when: __keyops_agent_key_locations | select('match', keyops_agent_on_card) | length > 0

@@ -23,9 +23,9 @@ __keyops_agent_keys: >-
       'accept_findings': keyops_agent_accept_findings}) }}
 keyops_agent_on_card: "(?i)pkcs11:"
 __keyops_agent_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
-__keyops_agent_places: "{{ __keyops_agent_purposes | map(attribute='key') | list + [keyops_agent_post_quantum_key] }}"
+__keyops_agent_key_locations: "{{ __keyops_agent_purposes | map(attribute='key') | list + [keyops_agent_post_quantum_key] }}"
 # If no key is in a file, the typed secret is the PIN. Without a terminal it is the string None, which would cost one of the card's
 # attempts.
 __keyops_agent_card_pin: >-
-  {{ keyops_agent_pin | default('' if __keyops_agent_places | select | reject('match', keyops_agent_on_card) | length > 0
+  {{ keyops_agent_pin | default('' if __keyops_agent_key_locations | select | reject('match', keyops_agent_on_card) | length > 0
                                 else keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) }}

@@ -6,7 +6,7 @@
 - name: Fix the permissions of key files
   keyops.lifecycle.private_key_permissions:
     keys: "{{ keyops_audit.audit.repairs[inventory_hostname] }}"
-  register: __keyops_audit_mended
+  register: __keyops_audit_fixed
   when: inventory_hostname in keyops_audit.audit.repairs
 
 - name: Show what was fixed
@@ -15,14 +15,14 @@
       {{ item.key }}: {{ ('not changed: ' ~ item.error) if item.error
          else ('%s %s:%s is now %s %s:%s' | format(item.before.mode, item.before.owner, item.before.group,
                item.after.mode, item.after.owner, item.after.group)) }}
-  loop: "{{ __keyops_audit_mended.results | default([]) }}"
+  loop: "{{ __keyops_audit_fixed.results | default([]) }}"
   loop_control:
     label: "{{ item.key }}"
 
 - name: Repeat the audit after the fixes
   when:
     - not ansible_check_mode
-    - __keyops_audit_everywhere | map(attribute='__keyops_audit_mended', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0
+    - __keyops_audit_everywhere | map(attribute='__keyops_audit_fixed', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0
   block:
     - name: Scan the hosts again
       ansible.builtin.include_tasks: gather.yml

@@ -12,7 +12,7 @@
   block:
     - name: Order the certificates
       keyops.lifecycle.acme_order:
-        acme: "{{ __keyops_asked.settings }}"
+        acme: "{{ __keyops_current_issuer.settings }}"
         orders: >-
           {%- set orders = [] -%}
           {%- for wanted, found in __keyops_uncertified -%}
@@ -24,7 +24,7 @@
       failed_when: __keyops_acme_orders is not changed
 
     - name: Publish the challenges
-      ansible.builtin.include_tasks: "{{ __keyops_asked.settings.dns_tasks }}"
+      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings.dns_tasks }}"
       vars:
         keyops_dns_challenge:
           state: present
@@ -33,7 +33,7 @@
 
     - name: Complete the challenges, and fetch the certificates
       keyops.lifecycle.acme_certificates:
-        acme: "{{ __keyops_asked.settings }}"
+        acme: "{{ __keyops_current_issuer.settings }}"
         orders: "{{ __keyops_acme_orders.results }}"
       register: __keyops_issued
   rescue:

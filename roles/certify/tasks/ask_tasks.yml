@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Run the custom issuer tasks
-  ansible.builtin.include_tasks: "{{ __keyops_asked.settings }}"
+  ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings }}"
   loop: "{{ __keyops_uncertified | map('last') | list }}"
   loop_control:
     loop_var: __keyops_row

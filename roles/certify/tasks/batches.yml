@@ -10,7 +10,7 @@
 - name: Choose one host for each CA
   ansible.builtin.set_fact:
     __keyops_batches: "{{ ansible_play_batch | keyops.lifecycle.ca_batches(hostvars, inventory_hostname) }}"
-    __keyops_led: {}
+    __keyops_batch_replies: {}
 
 - name: Submit the CSRs of all hosts
   ansible.builtin.include_tasks: submit_batch.yml
@@ -28,7 +28,7 @@
     __keyops_signed: >-
       {%- set signed = {} -%}
       {%- for batch in __keyops_batches -%}
-      {%- set led = hostvars[batch.leader]['__keyops_led'] -%}
+      {%- set led = hostvars[batch.leader]['__keyops_batch_replies'] -%}
       {%- for row in __keyops_at_cas if row.request in led -%}
       {%- set dummy = signed.update({row.request: led[row.request]}) -%}
       {%- endfor -%}

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Ask the issuer
-  ansible.builtin.include_tasks: ask_{{ __keyops_asked.kind }}.yml
+  ansible.builtin.include_tasks: ask_{{ __keyops_current_issuer.kind }}.yml
 
 - name: Finish
   block:
@@ -11,7 +11,7 @@
       when: __keyops_obtained | length > 0
       vars:
         __keyops_obtained: >-
-          {{ __keyops_uncertified | map('first') | list if __keyops_asked.kind == 'tasks'
+          {{ __keyops_uncertified | map('first') | list if __keyops_current_issuer.kind == 'tasks'
              else __keyops_uncertified | map('first') | zip(__keyops_issued.results | default([])) | map('combine') | selectattr('issued') | list }}
       block:
         - name: Validate and install the certificates
@@ -36,9 +36,9 @@
           changed_when: __keyops_installed is failed and __keyops_installed is changed
   always:
     - name: Withdraw the ACME challenges
-      ansible.builtin.include_tasks: "{{ __keyops_asked.settings.dns_tasks }}"
+      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings.dns_tasks }}"
       vars:
         keyops_dns_challenge:
           state: absent
           records: "{{ __keyops_challenges }}"
-      when: __keyops_asked.kind == 'acme' and __keyops_challenges | length > 0
+      when: __keyops_current_issuer.kind == 'acme' and __keyops_challenges | length > 0

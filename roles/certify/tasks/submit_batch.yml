@@ -14,8 +14,8 @@
 
 - name: Keep the replies for the other hosts
   ansible.builtin.set_fact:
-    __keyops_led: >-
-      {{ __keyops_led | combine(dict(__keyops_batch.requests | zip_longest(
+    __keyops_batch_replies: >-
+      {{ __keyops_batch_replies | combine(dict(__keyops_batch.requests | zip_longest(
            __keyops_ca_result.results | default([]), fillvalue={'issued': none, 'error': __keyops_ca_failure}))) }}
   vars:
     __keyops_ca_failure: "the CA on {{ __keyops_ca.host | default('the controller') }} cannot sign: {{ __keyops_ca_result.msg | default('') }}"

@@ -15,7 +15,7 @@
   loop_control:
     loop_var: __keyops_issuer_number
   vars:
-    __keyops_asked: "{{ __keyops_issuers[__keyops_issuer_number] }}"
+    __keyops_current_issuer: "{{ __keyops_issuers[__keyops_issuer_number] }}"
   when: __keyops_uncertified | length > 0
 
 - name: Report the CSRs that were not signed

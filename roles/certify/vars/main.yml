@@ -6,8 +6,8 @@
 __keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer, true) }}"
 # The certificates that wait for one issuer, as pairs of the desired certificate and the host's current state.
 __keyops_uncertified: >-
-  {{ __keyops_asked.certificates | selectattr('certificate', 'in', dict.fromkeys(__keyops_waiting_rows | map(attribute='certificate')))
-     | zip(__keyops_waiting_rows | selectattr('certificate', 'in', dict.fromkeys(__keyops_asked.certificates | map(attribute='certificate'))))
+  {{ __keyops_current_issuer.certificates | selectattr('certificate', 'in', dict.fromkeys(__keyops_waiting_rows | map(attribute='certificate')))
+     | zip(__keyops_waiting_rows | selectattr('certificate', 'in', dict.fromkeys(__keyops_current_issuer.certificates | map(attribute='certificate'))))
      | list }}
 # The keys among them that have no certificate because a task has failed.
 __keyops_unissued: >-

@@ -21,8 +21,8 @@
     path: "{{ item | regex_replace('(?<=.)/+$', '') }}"
     get_checksum: false
     get_mime: false
-  loop: "{{ __keyops_data_places | selectattr('src', 'defined') | map(attribute='src') }}"
-  register: __keyops_data_looked
+  loop: "{{ __keyops_data_sources | selectattr('src', 'defined') | map(attribute='src') }}"
+  register: __keyops_data_source_stats
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
@@ -34,7 +34,7 @@
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - Run the playbook agents for the letters, and tell the agents the code by telephone or in a meeting.
       - "{{ __keyops_data_next }}"
-    __keyops_data_absent: "{{ __keyops_data_looked.results | rejectattr('stat.exists') | map(attribute='item') }}"
+    __keyops_data_absent: "{{ __keyops_data_source_stats.results | rejectattr('stat.exists') | map(attribute='item') }}"
     __keyops_data_next: >-
       {{ 'This run waits for their approvals.' if keyops_data_wait | int > 0 else
          'Run this again when they have approved.' if keyops_request is changed else 'This run needs their approvals.' }}

@@ -35,7 +35,7 @@
       keyops.lifecycle.data_recovery:
         vault: "{{ keyops_vault }}"
         request_id: "{{ __keyops_data_request }}"
-        sources: "{{ __keyops_data_places }}"
+        sources: "{{ __keyops_data_sources }}"
         report: "{{ keyops_data_folder }}/report.jsonl"
         overview: "{{ keyops_data_folder }}/overview.txt"
         on_failure: report

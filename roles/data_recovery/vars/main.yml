@@ -8,4 +8,4 @@ __keyops_data_done: "{{ __keyops_data_before.sound and not __keyops_data_before.
 # Empty in a check mode run that would create the recovery request.
 __keyops_data_request: >-
   {{ __keyops_data_before.request_id if __keyops_data_before.sealed else keyops_request.request_id | default('', true) }}
-__keyops_data_places: "{{ keyops_data_sources | keyops.lifecycle.sources_below(keyops_data_folder) }}"
+__keyops_data_sources: "{{ keyops_data_sources | keyops.lifecycle.sources_below(keyops_data_folder) }}"

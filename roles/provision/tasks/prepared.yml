@@ -9,7 +9,7 @@
   keyops.lifecycle.hsm_token:
     tokens: "{{ keyops_tokens }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: __keyops_made_tokens
+  register: __keyops_initialized_tokens
   when: keyops_tokens != []
 
 - name: Skip the keys that were delivered

@@ -11,15 +11,15 @@
 
 - name: Check that every key has a destination on this host
   ansible.builtin.assert:
-    that: __keyops_placeless | length == 0
+    that: __keyops_without_destination | length == 0
     fail_msg: >-
-      The recovery request has no destination for the key(s) {{ __keyops_placeless | join(', ') }}, and keyops_keys of {{ inventory_hostname
+      The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of {{ inventory_hostname
       }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one directory for all in
       keyops_recover_into.
     quiet: true
   vars:
-    __keyops_placeless: >-
-      {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_places | map(attribute='key_id')) }}
+    __keyops_without_destination: >-
+      {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
 - name: Recover the keys
@@ -28,7 +28,7 @@
       keyops.lifecycle.key_recovery:
         vault: "{{ keyops_vault }}"
         request_id: "{{ keyops_request_id }}"
-        keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_places) }}"
+        keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_destinations) }}"
         into: "{{ keyops_recover_into | default(omit) }}"
         agent_files: "{{ keyops_agent_files | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
@@ -55,7 +55,7 @@
       keyops_keys, and run this again.
   vars:
     __keyops_without_file: >-
-      {{ keyops_recover_keys | default(__keyops_places) | rejectattr('certificate', 'defined')
+      {{ keyops_recover_keys | default(__keyops_destinations) | rejectattr('certificate', 'defined')
          | rejectattr('certificates_path', 'defined') | map(attribute='key')
          | intersect(__keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
   when: keyops_recover_into is not defined and __keyops_without_file | length > 0

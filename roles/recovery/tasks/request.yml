@@ -6,7 +6,7 @@
   ansible.builtin.assert:
     that:
       - not (keyops_request_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
-      - keyops_request_places is undefined or __keyops_wanted_places | length > 0
+      - keyops_request_places is undefined or __keyops_requested_locations | length > 0
     fail_msg: >-
       keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or keyops_request_keys, and
       keyops_request_places must not be empty.
@@ -48,10 +48,10 @@
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
-    __keyops_lost_wanted: "{{ __keyops_lost if __keyops_asks_for_lost | bool else [] }}"
+    __keyops_lost_to_request: "{{ __keyops_lost if __keyops_asks_for_lost | bool else [] }}"
     __keyops_listed: "{{ keyops_keys | keyops.lifecycle.key_options('recovery_request') }}"
     __keyops_wanted: >-
-      {{ keyops_request_keys + (__keyops_lost_wanted | keyops.lifecycle.keys_to_request(__keyops_listed, __keyops_named_ids)) }}
+      {{ keyops_request_keys + (__keyops_lost_to_request | keyops.lifecycle.keys_to_request(__keyops_listed, __keyops_named_ids)) }}
   register: keyops_request
 
 - name: Show what to tell the agents

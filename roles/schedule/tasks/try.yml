@@ -18,9 +18,9 @@
 
 - name: Fail if a job cannot run
   ansible.builtin.assert:
-    that: __keyops_cannot | length == 0
+    that: __keyops_failed_jobs | length == 0
     fail_msg: >-
-      keyops_schedule_jobs: nothing was scheduled. {{ __keyops_cannot | map(attribute='stderr') | join(' ') }}
+      keyops_schedule_jobs: nothing was scheduled. {{ __keyops_failed_jobs | map(attribute='stderr') | join(' ') }}
     quiet: true
   vars:
-    __keyops_cannot: "{{ __keyops_schedule_tried.results | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) }}"
+    __keyops_failed_jobs: "{{ __keyops_schedule_tried.results | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) }}"

@@ -6,11 +6,11 @@
   keyops.lifecycle.vault_settings:
     vault: "{{ keyops_vault_admin }}"
     settings: "{{ lookup('ansible.builtin.template', 'settings.yml.j2') | from_yaml }}"
-    secret_id_of: "{{ __keyops_vault_lasting | first | default(omit) }}"
-  register: __keyops_vault_made
+    secret_id_of: "{{ __keyops_vault_long_lived_roles | first | default(omit) }}"
+  register: __keyops_vault_duties_result
   vars:
     # The secret IDs of all AppRoles except the destroyer's have the same lifetime.
-    __keyops_vault_lasting: >-
+    __keyops_vault_long_lived_roles: >-
       {{ (keyops_vault_duties | reject('eq', 'destroyer') | list
           + keyops_vault_agents | map(attribute='agent_id') | map('regex_replace', '^', 'agent-') | list)
          | map('regex_replace', '^', 'auth/' ~ keyops_vault_auth_mount ~ '/role/' ~ keyops_vault_prefix ~ '-') | list }}
@@ -18,11 +18,11 @@
 - name: Show the lifetime of secret IDs
   ansible.builtin.debug:
     msg: >-
-      {{ 'A new secret ID never expires.' if __keyops_vault_made.secret_id_seconds == 0 else
-         'A new secret ID is valid for %g %s.' % ((__keyops_vault_made.secret_id_seconds / unit.value) | round(1), unit.key) }}
+      {{ 'A new secret ID never expires.' if __keyops_vault_duties_result.secret_id_seconds == 0 else
+         'A new secret ID is valid for %g %s.' % ((__keyops_vault_duties_result.secret_id_seconds / unit.value) | round(1), unit.key) }}
   vars:
     # The largest unit that the lifetime contains at least twice.
     unit: >-
       {{ {'days': 86400, 'hours': 3600, 'minutes': 60} | dict2items
-         | selectattr('value', 'le', __keyops_vault_made.secret_id_seconds / 2) | first | default({'key': 'seconds', 'value': 1}) }}
-  when: __keyops_vault_made.secret_id_seconds is not none
+         | selectattr('value', 'le', __keyops_vault_duties_result.secret_id_seconds / 2) | first | default({'key': 'seconds', 'value': 1}) }}
+  when: __keyops_vault_duties_result.secret_id_seconds is not none

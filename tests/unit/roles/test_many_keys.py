@@ -47,14 +47,14 @@ def recovered(keys: list[dict]) -> dict:
 def certified(keys: list[dict]) -> dict:
     """All of them want a certificate of one issuer."""
     asked = {"certificates": keys}
-    return {"__keyops_asked": asked, "__keyops_waiting_rows": keys}
+    return {"__keyops_current_issuer": asked, "__keyops_waiting_rows": keys}
 
 
 @pytest.mark.parametrize(
     ("role", "name", "variables"),
     [
         ("rotate", "__keyops_successors", rotated),
-        ("recovery", "__keyops_places", recovered),
+        ("recovery", "__keyops_destinations", recovered),
         ("certify", "__keyops_uncertified", certified),
     ],
 )

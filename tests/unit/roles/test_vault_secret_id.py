@@ -27,7 +27,7 @@ WORDS = {
 def test_how_long_a_secret_id_is_good(tmp_path: Path) -> None:
     task = yaml.safe_load((CHECKOUT / "roles/vault/tasks/duties.yml").read_text())[-1]
     tasks = [
-        {**task, "vars": {**task["vars"], "__keyops_vault_made": {"secret_id_seconds": seconds}}}
+        {**task, "vars": {**task["vars"], "__keyops_vault_duties_result": {"secret_id_seconds": seconds}}}
         for seconds in (*WORDS, None)
     ]
     play = {"hosts": "localhost", "connection": "local", "gather_facts": False, "tasks": tasks}

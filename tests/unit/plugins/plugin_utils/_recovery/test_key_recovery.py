@@ -392,7 +392,7 @@ def test_what_an_agent_is_told_before_it_approves(scene: story.Scene) -> None:
     _, play = yaml.safe_load((Path(__file__).parents[5] / "playbooks" / "approve.yml").read_text())
     (prompt,) = [task["ansible.builtin.pause"]["prompt"] for task in play["tasks"] if "ansible.builtin.pause" in task]
     shown = jinja2.Environment(undefined=jinja2.StrictUndefined, trim_blocks=True).from_string(prompt)
-    text = shown.render(__keyops_looked_at=preview)
+    text = shown.render(__keyops_preview=preview)
     assert all(part in text for part in (key_id, "mail1:", "a block of YAML", "CN=requester"))
 
 
