@@ -15,6 +15,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
     DataNotOpened,
@@ -35,20 +36,26 @@ NOT_OPENED = "the content cannot be decrypted: it was altered, or is encrypted w
 _AES = "2.16.840.1.101.3.4.1."
 #: Object identifier: kind, bytes of the key (0: any), and what of the parameters is read.
 _KINDS: dict[bytes, tuple[str, int]] = {
-    **{der.oid(f"{_AES}{number}"): ("aes-cbc", size) for number, size in ((2, 16), (22, 24), (42, 32))},
-    **{der.oid(f"{_AES}{number}"): ("aes-gcm", size) for number, size in ((6, 16), (26, 24), (46, 32))},
-    **{der.oid(f"{_AES}{number}"): ("aes-ccm", size) for number, size in ((7, 16), (27, 24), (47, 32))},
+    der.oid(f"{_AES}2"): ("aes-cbc", 16),
+    der.oid(f"{_AES}22"): ("aes-cbc", 24),
+    der.oid(f"{_AES}42"): ("aes-cbc", 32),
+    der.oid(f"{_AES}6"): ("aes-gcm", 16),
+    der.oid(f"{_AES}26"): ("aes-gcm", 24),
+    der.oid(f"{_AES}46"): ("aes-gcm", 32),
+    der.oid(f"{_AES}7"): ("aes-ccm", 16),
+    der.oid(f"{_AES}27"): ("aes-ccm", 24),
+    der.oid(f"{_AES}47"): ("aes-ccm", 32),
     der.oid("1.2.840.113549.1.9.16.3.18"): ("chacha20-poly1305", 32),
     der.oid("1.2.840.113549.3.7"): ("3des", 24),
     der.oid("1.2.840.113549.3.2"): ("rc2", 0),
     der.oid("1.3.14.3.2.7"): ("des", 8),
     der.oid("1.2.840.113533.7.66.10"): ("cast5", 0),
-    **{
-        der.oid(f"1.2.392.200011.61.1.1.1.{number}"): ("camellia", 16 + 8 * step)
-        for step, number in enumerate((2, 3, 4))
-    },
+    der.oid("1.2.392.200011.61.1.1.1.2"): ("camellia", 16),
+    der.oid("1.2.392.200011.61.1.1.1.3"): ("camellia", 24),
+    der.oid("1.2.392.200011.61.1.1.1.4"): ("camellia", 32),
 }
 _AUTHENTICATED = ("aes-gcm", "aes-ccm", "chacha20-poly1305")
+#: Block sizes in bytes. The other CBC ciphers have blocks of 8 bytes.
 _BLOCK = {"aes-cbc": 16, "camellia": 16}
 #: RFC 2268 section 6: how RC2's parameters say the effective bits.
 _RC2_BITS = {160: 40, 120: 64, 58: 128}
@@ -77,37 +84,42 @@ class ContentCipher:
         return self.kind in _AUTHENTICATED
 
 
-def read(name: bytes, parameters: der.Element | None) -> ContentCipher:
+def read(oid: bytes, parameters: der.Element | None) -> ContentCipher:
     """The cipher of an AlgorithmIdentifier.
 
     Raises:
         DataUnsupported: it is not known.
         DataDamaged: its parameters do not have their form.
     """
-    if name not in _KINDS:
-        raise DataUnsupported(f"the content is encrypted with an unsupported cipher ({_read_dotted(name)})")
-    kind, size = _KINDS[name]
+    if oid not in _KINDS:
+        raise DataUnsupported(f"the content is encrypted with an unsupported cipher ({_read_dotted(oid)})")
+    name, key_size = _KINDS[oid]
     if parameters is None:
         raise DataDamaged("the content cipher has no parameters")
-    if kind in ("aes-gcm", "aes-ccm"):
+
+    if name in ("aes-gcm", "aes-ccm"):
         fields = parameters.expect(der.SEQUENCE).children()
-        tag_size = fields[1].integer() if len(fields) > 1 else 12  # RFC 5084 section 3.2: 12 unless it says otherwise
-        return ContentCipher(kind, size, fields[0].expect(der.OCTET_STRING).body, tag_size=tag_size)
-    if kind == "chacha20-poly1305":
-        return ContentCipher(kind, size, parameters.expect(der.OCTET_STRING).body, tag_size=16)
-    if kind == "rc2":
+        tag_size = fields[1].integer() if len(fields) > 1 else 12  # the default of RFC 5084 section 3.2
+        nonce = fields[0].expect(der.OCTET_STRING).body
+        return ContentCipher(name, key_size, nonce, tag_size=tag_size)
+    if name == "chacha20-poly1305":
+        nonce = parameters.expect(der.OCTET_STRING).body
+        return ContentCipher(name, key_size, nonce, tag_size=16)
+    if name == "rc2":
         fields = parameters.expect(der.SEQUENCE).children()
         version = fields[0].integer() if len(fields) > 1 else 32
-        return ContentCipher(kind, size, fields[-1].expect(der.OCTET_STRING).body, _RC2_BITS.get(version, version))
-    if kind == "cast5":
+        iv = fields[-1].expect(der.OCTET_STRING).body
+        return ContentCipher(name, key_size, iv, _RC2_BITS.get(version, version))
+    if name == "cast5":
         raise DataUnsupported("the content is encrypted with CAST5, which is unsupported")
-    start = parameters.expect(der.OCTET_STRING).body
-    if len(start) != _BLOCK.get(kind, 8):
+
+    iv = parameters.expect(der.OCTET_STRING).body
+    if len(iv) != _BLOCK.get(name, 8):
         raise DataDamaged("the content's initialisation vector has the wrong size for the cipher")
-    return ContentCipher(kind, size, start)
+    return ContentCipher(name, key_size, iv)
 
 
-def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Any], tag: bytes = b"", bound: bytes = b"") -> bytes:
+def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: bytes = b"", aad: bytes = b"") -> bytes:
     """The content.
 
     Args:
@@ -123,10 +135,11 @@ def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Any], tag: bytes
     """
     try:
         if cipher.kind == "aes-gcm":
-            return _decrypt_gcm(cipher, key, pieces, tag, bound)
+            return _decrypt_gcm(cipher, key, pieces, tag, aad)
         if cipher.authenticated:
-            return _aead(cipher, key, b"".join(pieces), tag, bound)
-        return _remove_padding(_decrypt_blocks(cipher, key, pieces), _BLOCK.get(cipher.kind, 8))
+            return _aead(cipher, key, b"".join(pieces), tag, aad)
+        padded = _decrypt_blocks(cipher, key, pieces)
+        return _remove_padding(padded, _BLOCK.get(cipher.kind, 8))
     except (ValueError, InvalidTag) as error:
         raise DataNotOpened(NOT_OPENED) from error
     except UnsupportedAlgorithm as error:
@@ -138,26 +151,37 @@ def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Any], tag: bytes
 class _Stream:
     """Content that is decrypted piece by piece: nothing of it counts before ``finish``."""
 
-    def __init__(self, cipher: ContentCipher, key: bytes, tag: bytes, bound: bytes) -> None:
-        self._block = 0 if cipher.authenticated else _BLOCK.get(cipher.kind, 8)
-        # The last bytes are held back: a padding, or the tag of a message that has it at the end of its content.
+    def __init__(self, cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> None:
         self._tag = tag
+        # The last bytes are held back. In CBC mode, they are plaintext that ends with the padding. In GCM mode without
+        # a separate tag, they are the tag.
         self._held = b""
-        self._kept = self._block or (0 if tag else 16)
+        self._decryptor: Any
         if cipher.authenticated:
-            self._decryptor: Any = Cipher(algorithms.AES(key), modes.GCM(cipher.start, min_tag_length=12)).decryptor()
-            self._decryptor.authenticate_additional_data(bound)
+            self._block = 0
+            self._kept = 0 if tag else 16
+            self._decryptor = Cipher(algorithms.AES(key), modes.GCM(cipher.start, min_tag_length=12)).decryptor()
+            self._decryptor.authenticate_additional_data(aad)
         else:
+            self._block = _BLOCK.get(cipher.kind, 8)
+            self._kept = self._block
             self._decryptor = Cipher(_find_algorithm(cipher.kind, key), modes.CBC(cipher.start)).decryptor()
 
     def update(self, piece: bytes) -> bytes:
         """What the next piece gives."""
         if not self._kept:
             return bytes(self._decryptor.update(piece))
-        data = self._held + (self._decryptor.update(piece) if self._block else piece)
-        cut = max(0, len(data) - self._kept)
-        self._held = data[cut:]
-        return data[:cut] if self._block else bytes(self._decryptor.update(data[:cut]))
+
+        if self._block:
+            plaintext = self._held + self._decryptor.update(piece)
+            cut = max(0, len(plaintext) - self._kept)
+            self._held = plaintext[cut:]
+            return plaintext[:cut]
+
+        ciphertext = self._held + piece
+        cut = max(0, len(ciphertext) - self._kept)
+        self._held = ciphertext[cut:]
+        return bytes(self._decryptor.update(ciphertext[:cut]))
 
     def finish(self) -> bytes:
         """The end of the content.
@@ -173,7 +197,7 @@ class _Stream:
             raise DataNotOpened(NOT_OPENED) from error
 
 
-def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, bound: bytes) -> _Stream:
+def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> _Stream:
     """As ``decrypt``, for content that does not fit into memory. Without a tag it is at the end of the content.
 
     Raises:
@@ -181,52 +205,57 @@ def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, bound: bytes) -> 
     """
     if cipher.kind not in ("aes-cbc", "aes-gcm", "3des", "camellia"):
         raise DataTooLarge(f"the file is too large to be decrypted with {cipher.kind}: use openssl cms -decrypt")
-    return _Stream(cipher, key, tag, bound)
+    return _Stream(cipher, key, tag, aad)
 
 
-def decrypt_cbc(kind: str, key: bytes, start: bytes, data: bytes) -> bytes:
+def decrypt_cbc(cipher_name: str, key: bytes, iv: bytes, ciphertext: bytes) -> bytes:
     """What a row of whole blocks decrypts to, padding included."""
-    return _decrypt_blocks(ContentCipher(kind, len(key), start), key, [data])
+    return _decrypt_blocks(ContentCipher(cipher_name, len(key), iv), key, [ciphertext])
 
 
-def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Any], tag: bytes, bound: bytes) -> bytes:
+def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: bytes, aad: bytes) -> bytes:
     # Short tags can be forged by trying; RFC 5084 allows 12 to 16 bytes.
     if not 12 <= len(tag) <= 16 or len(tag) != cipher.tag_size:
         raise ValueError("tag")
+
     mode = modes.GCM(cipher.start, tag, min_tag_length=len(tag))
     decryptor = Cipher(algorithms.AES(key), mode).decryptor()
-    decryptor.authenticate_additional_data(bound)
-    opened = [decryptor.update(piece) for piece in pieces]
+    decryptor.authenticate_additional_data(aad)
+    plaintext_pieces = [decryptor.update(piece) for piece in pieces]
     decryptor.finalize()
-    return opened[0] if len(opened) == 1 else b"".join(opened)
+    if len(plaintext_pieces) == 1:
+        return plaintext_pieces[0]
+    return b"".join(plaintext_pieces)
 
 
-def _aead(cipher: ContentCipher, key: bytes, data: bytes, tag: bytes, bound: bytes) -> bytes:
+def _aead(cipher: ContentCipher, key: bytes, ciphertext: bytes, tag: bytes, aad: bytes) -> bytes:
     # Not at the top: hardly any message is encrypted so.
     from cryptography.hazmat.primitives.ciphers.aead import AESCCM, ChaCha20Poly1305
 
     if len(tag) != cipher.tag_size or len(tag) < 8:
         raise ValueError("tag")
-    made: Any = AESCCM(key, len(tag)) if cipher.kind == "aes-ccm" else ChaCha20Poly1305(key)
-    return made.decrypt(cipher.start, data + tag, bound or None)
+    aead: Any = AESCCM(key, len(tag)) if cipher.kind == "aes-ccm" else ChaCha20Poly1305(key)
+    return aead.decrypt(cipher.start, ciphertext + tag, aad or None)
 
 
-def _decrypt_blocks(cipher: ContentCipher, key: bytes, pieces: Iterable[Any]) -> bytes:
+def _decrypt_blocks(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer]) -> bytes:
     if cipher.kind in ("rc2", "des"):
         return _decrypt_old_blocks(cipher, key, b"".join(pieces))
+
     decryptor = Cipher(_find_algorithm(cipher.kind, key), modes.CBC(cipher.start)).decryptor()
-    opened = [decryptor.update(piece) for piece in pieces]
-    opened.append(decryptor.finalize())
-    return b"".join(opened)
+    plaintext_pieces = [decryptor.update(piece) for piece in pieces]
+    plaintext_pieces.append(decryptor.finalize())
+    return b"".join(plaintext_pieces)
 
 
-def _find_algorithm(kind: str, key: bytes) -> Any:
-    if kind == "aes-cbc":
+def _find_algorithm(cipher_name: str, key: bytes) -> Any:
+    if cipher_name == "aes-cbc":
         return algorithms.AES(key)
-    return {"3des": old_ciphers.load_triple_des, "camellia": old_ciphers.load_camellia}[kind](key)
+    loaders = {"3des": old_ciphers.load_triple_des, "camellia": old_ciphers.load_camellia}
+    return loaders[cipher_name](key)
 
 
-def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, data: bytes) -> bytes:
+def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, ciphertext: bytes) -> bytes:
     try:
         from Cryptodome.Cipher import ARC2, DES
     except ImportError as error:
@@ -234,24 +263,28 @@ def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, data: bytes) -> bytes
             f"the content is encrypted with {cipher.kind.upper()}, which requires python3-pycryptodome: install it "
             "and run again"
         ) from error
+
     if cipher.kind == "des":
-        return DES.new(key, DES.MODE_CBC, iv=cipher.start).decrypt(data)  # noqa: S304 - old mail
+        return DES.new(key, DES.MODE_CBC, iv=cipher.start).decrypt(ciphertext)  # noqa: S304 - old mail
     if cipher.bits not in range(40, 1025):
         raise DataUnsupported("the content is encrypted with RC2 of fewer than 40 bits, which is unsupported")
-    return ARC2.new(key, ARC2.MODE_CBC, iv=cipher.start, effective_keylen=cipher.bits).decrypt(data)  # noqa: S304
+    rc2 = ARC2.new(key, ARC2.MODE_CBC, iv=cipher.start, effective_keylen=cipher.bits)  # noqa: S304
+    return rc2.decrypt(ciphertext)
 
 
-def _remove_padding(data: bytes, block: int) -> bytes:
+def _remove_padding(padded: bytes, block_size: int) -> bytes:
     """Without the padding of RFC 5652 section 6.3.
 
     Raises:
         ValueError: it is none.
     """
-    size = data[-1] if data and len(data) % block == 0 else 0
-    if not 1 <= size <= block or not hmac.compare_digest(data[-size:], bytes([size]) * size):
+    size = 0
+    if padded and len(padded) % block_size == 0:
+        size = padded[-1]
+    if not 1 <= size <= block_size or not hmac.compare_digest(padded[-size:], bytes([size]) * size):
         raise ValueError("padding")
-    return data[:-size]
+    return padded[:-size]
 
 
-def _read_dotted(name: bytes) -> str:
-    return der.read_dotted(der.read(name))
+def _read_dotted(oid: bytes) -> str:
+    return der.read_dotted(der.read(oid))

@@ -41,7 +41,9 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-RSA_PKCS1, RSA_OAEP, ECDH = "RSA PKCS#1 v1.5", "RSA-OAEP", "ECDH"
+RSA_PKCS1 = "RSA PKCS#1 v1.5"
+RSA_OAEP = "RSA-OAEP"
+ECDH = "ECDH"
 _SUBJECT_KEY_IDENTIFIER = "2.5.29.14"
 
 
@@ -110,7 +112,9 @@ class Decryptor:
         spki = _encode_public_key(private_key.public_key())
         self.key_id = hashlib.sha256(spki).hexdigest()
         self._is_rsa = isinstance(private_key.public_key(), rsa.RSAPublicKey)
-        self._identifiers = {_hash_sha1(der.read_sequence(spki)[1].bits())}  # RFC 5280 section 4.2.1.2 (1)
+
+        public_key_bits = der.read_sequence(spki)[1].bits()
+        self._identifiers = {_hash_sha1(public_key_bits)}  # RFC 5280 section 4.2.1.2, method 1
         self._names: set[tuple[bytes, bytes]] = set()
         self._thumbprints = {_hash_sha1(certificate) for certificate in self.certificates}
         for certificate in self.certificates:
@@ -121,37 +125,48 @@ class Decryptor:
 
     def _add(self, certificate: bytes, spki: bytes) -> None:
         try:
-            issuer, serial, written, identifier = _read_parts(certificate)
-            same = written == spki or _encode_public_key(serialization.load_der_public_key(written)) == spki
+            issuer, serial, certified_spki, key_identifier = _read_parts(certificate)
+            if certified_spki != spki:  # it may be another encoding of the same key
+                certified_spki = _encode_public_key(serialization.load_der_public_key(certified_spki))
         except (FormatError, ValueError, TypeError, UnsupportedAlgorithm) as error:
             raise OptionError(f"certificates: a certificate for {self.name} cannot be read") from error
-        if not same:
+        if certified_spki != spki:
             raise OptionError(f"certificates: a certificate for {self.name} belongs to another key")
+
         self._names.add((issuer, serial))
-        self._identifiers |= {identifier} if identifier else set()
+        if key_identifier:
+            self._identifiers.add(key_identifier)
 
-    def serves(self, encrypted: EncryptedKey) -> bool | None:
+    def serves(self, encrypted_key: EncryptedKey) -> bool | None:
         """Whether this key is the recipient; None when nothing tells, and it may be tried."""
-        if self._is_rsa != (encrypted.scheme != ECDH):
+        needs_rsa = encrypted_key.scheme != ECDH
+        if self._is_rsa != needs_rsa:
             return False
-        named = encrypted.recipient
-        if (named.issuer, named.serial) in self._names or named.thumbprint in self._thumbprints:
-            return True
-        if named.key_identifier in self._identifiers:
-            return True
-        return False if self.certificates else None
 
-    def fits(self, encrypted: EncryptedKey) -> bool:
-        """Whether type and size of the key are those of the recipient's."""
-        if self._is_rsa != (encrypted.scheme != ECDH):
+        recipient = encrypted_key.recipient
+        if (recipient.issuer, recipient.serial) in self._names or recipient.thumbprint in self._thumbprints:
+            return True
+        if recipient.key_identifier in self._identifiers:
+            return True
+        if self.certificates:
             return False
-        return not self._is_rsa or len(encrypted.encrypted) == (self.private_key.public_key().key_size + 7) // 8
+        return None
+
+    def fits(self, encrypted_key: EncryptedKey) -> bool:
+        """Whether type and size of the key are those of the recipient's."""
+        needs_rsa = encrypted_key.scheme != ECDH
+        if self._is_rsa != needs_rsa:
+            return False
+        if not self._is_rsa:
+            return True
+        modulus_size = (self.private_key.public_key().key_size + 7) // 8
+        return len(encrypted_key.encrypted) == modulus_size
 
     def has_serial(self, serial: bytes) -> bool:
         """Whether one of the key's certificates has this serial number, whoever issued it."""
-        return any(own == serial for dummy, own in self._names)
+        return any(own_serial == serial for _issuer, own_serial in self._names)
 
-    def open(self, encrypted: EncryptedKey, size: int) -> bytes:
+    def open(self, encrypted_key: EncryptedKey, size: int) -> bytes:
         """The content key, or a random one where the encrypted key is not what it should be.
 
         Args:
@@ -162,23 +177,28 @@ class Decryptor:
             DataUnsupported: the scheme needs what the library or the token does not have.
             TokenError: the token fails.
         """
-        return self.try_open(encrypted, size)[0]
+        content_key, _was_decrypted = self.try_open(encrypted_key, size)
+        return content_key
 
-    def try_open(self, encrypted: EncryptedKey, size: int) -> tuple[bytes, bool]:
+    def try_open(self, encrypted_key: EncryptedKey, size: int) -> tuple[bytes, bool]:
         """As ``open``, and whether the key is what was encrypted, as far as the library tells, and no random one.
 
         For choosing between several keys that seem to open the same message, and for nothing else: whoever reported it
         would be the oracle that the random key prevents.
         """
+        is_key_agreement = encrypted_key.scheme == ECDH
         try:
-            key = self._agree(encrypted) if encrypted.scheme == ECDH else self._decrypt(encrypted)
+            content_key = self._agree(encrypted_key) if is_key_agreement else self._decrypt(encrypted_key)
         except UnsupportedAlgorithm as error:
             raise DataUnsupported(
-                f"{encrypted.scheme} is used with parameters that this host does not support"
+                f"{encrypted_key.scheme} is used with parameters that this host does not support"
             ) from error
-        fits = len(key) == size if size else bool(key)
-        random = os.urandom(size or 16)
-        return (key if fits else random), fits
+
+        has_valid_size = len(content_key) == size if size else bool(content_key)
+        random_key = os.urandom(size or 16)  # generated in both cases, so that they do the same work
+        if has_valid_size:
+            return content_key, True
+        return random_key, False
 
     @cached_property
     def _has_pkcs1(self) -> bool:
@@ -190,29 +210,30 @@ class Decryptor:
             return False
         return True
 
-    def _decrypt(self, encrypted: EncryptedKey) -> bytes:
-        if encrypted.scheme == RSA_PKCS1 and not self.on_token and not self._has_pkcs1:
+    def _decrypt(self, encrypted_key: EncryptedKey) -> bytes:
+        if encrypted_key.scheme == RSA_PKCS1 and not self.on_token and not self._has_pkcs1:
             raise DataUnsupported(f"{NO_PKCS1}; decrypt on a host that is not in FIPS mode")
-        scheme: Any = padding.PKCS1v15()
-        if encrypted.scheme == RSA_OAEP:
-            mask = padding.MGF1(_hash(encrypted.mask_hash_name))
-            scheme = padding.OAEP(mask, _hash(encrypted.hash_name), encrypted.label or None)
+
+        rsa_padding: Any = padding.PKCS1v15()
+        if encrypted_key.scheme == RSA_OAEP:
+            mask = padding.MGF1(_hash(encrypted_key.mask_hash_name))
+            rsa_padding = padding.OAEP(mask, _hash(encrypted_key.hash_name), encrypted_key.label or None)
         try:
-            return bytes(self.private_key.decrypt(encrypted.encrypted, scheme))
+            return bytes(self.private_key.decrypt(encrypted_key.encrypted, rsa_padding))
         except ValueError:
             return b""
 
-    def _agree(self, encrypted: EncryptedKey) -> bytes:
-        if encrypted.agreed is None:
+    def _agree(self, encrypted_key: EncryptedKey) -> bytes:
+        if encrypted_key.agreed is None:
             raise AssertionError("an ECDH recipient has no parameters")
         try:
-            return key_agreement.unwrap(self.private_key, encrypted.agreed, encrypted.encrypted)
+            return key_agreement.unwrap(self.private_key, encrypted_key.agreed, encrypted_key.encrypted)
         except ValueError:
             return b""
 
 
 def _hash_sha1(data: bytes) -> bytes:
-    return hashlib.sha1(data).digest()  # noqa: S324 - a name, as messages write it
+    return hashlib.sha1(data).digest()  # noqa: S324 - only an identifier, which the message formats prescribe
 
 
 def _hash(name: str) -> Any:
@@ -220,8 +241,7 @@ def _hash(name: str) -> Any:
 
 
 def _encode_public_key(public_key: Any) -> bytes:
-    form = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    return bytes(public_key.public_bytes(*form))
+    return bytes(public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo))
 
 
 def _read_parts(certificate: bytes) -> tuple[bytes, bytes, bytes, bytes]:
@@ -229,6 +249,13 @@ def _read_parts(certificate: bytes) -> tuple[bytes, bytes, bytes, bytes]:
     parts = certificate_parts.read(certificate, tolerant=True)
     if parts.kind != certificate_parts.CERTIFICATE:
         raise FormatError("not a certificate")
-    identifier = (parts.extensions or {}).get(_SUBJECT_KEY_IDENTIFIER)
-    name = der.read(identifier).expect(der.OCTET_STRING).body if identifier else b""
-    return parts.fields[2].whole, parts.fields[0].body, parts.public_key, name
+
+    extensions = parts.extensions or {}
+    extension = extensions.get(_SUBJECT_KEY_IDENTIFIER)
+    key_identifier = b""
+    if extension:
+        key_identifier = der.read(extension).expect(der.OCTET_STRING).body
+
+    issuer = parts.fields[2].whole
+    serial = parts.fields[0].body
+    return issuer, serial, parts.public_key, key_identifier

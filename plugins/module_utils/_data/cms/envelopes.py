@@ -12,9 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import content_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import (
     Decryptor,
     EncryptedKey,
@@ -28,8 +29,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
 )
 
-#: Each costs an operation with the key, and decrypts the whole content: of large ones fewer are tried.
-MOST_TRIES, _FEWEST_TRIES, _MOST_BYTES_TRIED = 64, 16, 1 << 30
+#: Each try costs a private key operation and a decryption of the whole content, so large messages get fewer tries.
+MOST_TRIES = 64
+_FEWEST_TRIES = 16
+_MOST_BYTES_TRIED = 1 << 30
+
+#: An encrypted content key, and a private key that may decrypt it.
+Candidate = tuple[EncryptedKey, Decryptor]
+#: A function that parses decrypted content, given with its content type. It raises DataNotOpened for random bytes.
+ContentParser = Callable[[bytes, bytes], Any]
 
 
 @dataclass(frozen=True)
@@ -49,7 +57,7 @@ class Envelope:
     passed_over: tuple[str, ...]
     content_type: bytes
     cipher: content_ciphers.ContentCipher
-    pieces: Sequence[Any] = field(repr=False)
+    pieces: Sequence[Buffer] = field(repr=False)
     tag: bytes = b""
     bound: bytes = field(default=b"", repr=False)
 
@@ -64,6 +72,13 @@ class Opened:
     made: Any = field(default=None, repr=False)
 
 
+class _Plausibility(NamedTuple):
+    """The evidence that a plaintext is the real content. A greater tuple is more plausible."""
+
+    key_was_decrypted: bool
+    padding_size: int
+
+
 class Attempt:
     """Decrypts a message with key after key, and keeps what is likeliest its content.
 
@@ -72,63 +87,74 @@ class Attempt:
     hardly ever. Only the best is kept: a message may be large, and written so that very many keys open it.
     """
 
-    def __init__(self, envelope: Envelope, read_as: Callable[[bytes, bytes], Any] | None) -> None:
+    def __init__(self, envelope: Envelope, parse_content: ContentParser | None) -> None:
         self._envelope = envelope
-        self._read_as = read_as
+        self._read_as = parse_content
         self._size = sum(len(piece) for piece in envelope.pieces)
         self._best: Opened | None = None
-        self._rank = (False, 0)
+        self._rank = _Plausibility(key_was_decrypted=False, padding_size=0)
         self._failure: KeyopsError | None = None
         self.is_sure = False
 
-    def all(self, pairs: Sequence[tuple[EncryptedKey, Decryptor]], named: bool) -> None:
+    def all(self, candidates: Sequence[Candidate], named: bool) -> None:
         """Try these; not further than needed."""
         cipher = self._envelope.cipher
-        before = self._failure
         failure: KeyopsError | None = None
-        for encrypted, key in pairs[: self._count_tries()]:
+        for encrypted_key, key in candidates[: self._count_tries()]:
             try:
-                self._try(encrypted, key)
+                self._try(encrypted_key, key)
             except (DataError, TokenError) as error:
-                # Of named keys the first failure counts, and most of all that of a token; of tried ones the last.
-                failure = error if failure is None or not named or isinstance(error, TokenError) else failure
-            if self._best and (cipher.authenticated or (named and cipher.key_size and self._rank[0])):
-                break
-        self._failure = before or failure
-        self.is_sure = self._best is not None and (cipher.authenticated or self._rank[0])
+                # Of named keys, report the first failure, unless a token fails later. Of other keys, report the last.
+                if failure is None or not named or isinstance(error, TokenError):
+                    failure = error
 
-    def guess(self, pairs: Sequence[tuple[EncryptedKey, Decryptor]]) -> None:
+            is_conclusive = cipher.authenticated or (named and cipher.key_size and self._rank.key_was_decrypted)
+            if self._best and is_conclusive:
+                break
+
+        if self._failure is None:
+            self._failure = failure
+        self.is_sure = self._best is not None and (cipher.authenticated or self._rank.key_was_decrypted)
+
+    def guess(self, candidates: Sequence[Candidate]) -> None:
         """Try keys whose certificates the message does not name, the likeliest first.
 
         Only a key that really comes out of the message counts: whatever else happens says that it is for others.
         """
-        able = [(encrypted, key) for encrypted, key in pairs if key.fits(encrypted)]
-        able.sort(key=lambda pair: not pair[1].has_serial(pair[0].recipient.serial))
-        for encrypted, key in able[: self._count_tries()]:
+        compatible = [(encrypted_key, key) for encrypted_key, key in candidates if key.fits(encrypted_key)]
+        compatible.sort(key=_has_other_serial)
+        for encrypted_key, key in compatible[: self._count_tries()]:
             try:
-                self._try(encrypted, key, guessed=True)
+                self._try(encrypted_key, key, guessed=True)
             except DataNotOpened:
                 continue
             except DataError as error:
-                self._failure = self._failure or error
-            if self._best and self._rank[0]:
+                if self._failure is None:
+                    self._failure = error
+
+            if self._best and self._rank.key_was_decrypted:
                 self.is_sure = True
                 return
 
     def _count_tries(self) -> int:
-        return max(_FEWEST_TRIES, min(MOST_TRIES, _MOST_BYTES_TRIED // (self._size + 1)))
+        affordable = _MOST_BYTES_TRIED // (self._size + 1)
+        return max(_FEWEST_TRIES, min(MOST_TRIES, affordable))
 
-    def _try(self, encrypted: EncryptedKey, key: Decryptor, guessed: bool = False) -> None:
+    def _try(self, encrypted_key: EncryptedKey, key: Decryptor, guessed: bool = False) -> None:
         envelope = self._envelope
-        content_key, came_out = key.try_open(encrypted, envelope.cipher.key_size)
-        if guessed and not came_out:
+        content_key, key_was_decrypted = key.try_open(encrypted_key, envelope.cipher.key_size)
+        if guessed and not key_was_decrypted:
             return
+
         content = content_ciphers.decrypt(envelope.cipher, content_key, envelope.pieces, envelope.tag, envelope.bound)
-        made = self._read_as(content, envelope.content_type) if self._read_as else None
-        rank = (came_out, self._size - len(content))
-        if self._best is None or rank > self._rank:
-            self._best = Opened(content, envelope.content_type, key, made)
-            self._rank = rank
+        parsed = None
+        if self._read_as:
+            parsed = self._read_as(content, envelope.content_type)
+
+        plausibility = _Plausibility(key_was_decrypted, padding_size=self._size - len(content))
+        if self._best is None or plausibility > self._rank:
+            self._best = Opened(content, envelope.content_type, key, parsed)
+            self._rank = plausibility
 
     def result(self) -> Opened:
         """The content.
@@ -136,26 +162,36 @@ class Attempt:
         Raises:
             NoKeyForData, DataNotOpened, DataUnsupported, TokenError: see ``messages.decrypt``.
         """
-        # When the token of the right key fails, noise of another key is no answer.
-        if self._best is not None and (self.is_sure or not isinstance(self._failure, TokenError)):
+        # If the token with the right key has failed, the doubtful result of another key must not hide that.
+        token_failed = isinstance(self._failure, TokenError)
+        if self._best is not None and (self.is_sure or not token_failed):
             return self._best
         if self._failure is not None:
             raise self._failure
         raise explain_recipients(self._envelope.keys, self._envelope.passed_over)
 
 
-def explain_recipients(keys: Sequence[EncryptedKey], passed_over: Sequence[str]) -> NoKeyForData:
+def _has_other_serial(candidate: Candidate) -> bool:
+    """Return whether none of the candidate key's certificates has the serial number that the recipient names."""
+    encrypted_key, key = candidate
+    return not key.has_serial(encrypted_key.recipient.serial)
+
+
+def explain_recipients(encrypted_keys: Sequence[EncryptedKey], unsupported_recipients: Sequence[str]) -> NoKeyForData:
     """The error of a message that is for others."""
-    if not keys:
-        others = ", ".join(sorted(set(passed_over))) or "nobody"
+    if not encrypted_keys:
+        others = ", ".join(sorted(set(unsupported_recipients))) or "nobody"
         return NoKeyForData(f"it is encrypted to {others}, not to a public key")
-    named = "; ".join(sorted({_name_recipient(key.recipient) for key in keys})[:5])
+
+    descriptions = {_name_recipient(encrypted_key.recipient) for encrypted_key in encrypted_keys}
+    listed = "; ".join(sorted(descriptions)[:5])
     return NoKeyForData(
-        f"it is encrypted to none of the given keys (recipients: {named}): an older or newer key may be needed"
+        f"it is encrypted to none of the given keys (recipients: {listed}): an older or newer key may be needed"
     )
 
 
 def _name_recipient(recipient: RecipientId) -> str:
     if recipient.serial:
-        return f"serial number {recipient.serial.hex().lstrip('0') or '0'}"
+        serial = recipient.serial.hex().lstrip("0") or "0"
+        return f"serial number {serial}"
     return f"key identifier {recipient.key_identifier.hex()}"

@@ -33,16 +33,23 @@ except ImportError as error:
 
 #: Key agreement schemes: hash and key derivation function.
 SCHEMES = {
-    **{der.oid("1.3.133.16.840.63.0." + end): ("sha1", "x963") for end in ("2", "3")},
-    **{
-        der.oid(f"1.3.132.1.{branch}.{number}"): (name, "x963")
-        for branch in (11, 14)
-        for number, name in enumerate(("sha224", "sha256", "sha384", "sha512"))
-    },
-    **{
-        der.oid(f"1.2.840.113549.1.9.16.3.{number}"): (name, "hkdf")
-        for number, name in ((19, "sha256"), (20, "sha384"), (21, "sha512"))
-    },
+    # Standard and cofactor ECDH with SHA-1
+    der.oid("1.3.133.16.840.63.0.2"): ("sha1", "x963"),
+    der.oid("1.3.133.16.840.63.0.3"): ("sha1", "x963"),
+    # Standard ECDH with SHA-2
+    der.oid("1.3.132.1.11.0"): ("sha224", "x963"),
+    der.oid("1.3.132.1.11.1"): ("sha256", "x963"),
+    der.oid("1.3.132.1.11.2"): ("sha384", "x963"),
+    der.oid("1.3.132.1.11.3"): ("sha512", "x963"),
+    # Cofactor ECDH with SHA-2
+    der.oid("1.3.132.1.14.0"): ("sha224", "x963"),
+    der.oid("1.3.132.1.14.1"): ("sha256", "x963"),
+    der.oid("1.3.132.1.14.2"): ("sha384", "x963"),
+    der.oid("1.3.132.1.14.3"): ("sha512", "x963"),
+    # Standard ECDH with HKDF
+    der.oid("1.2.840.113549.1.9.16.3.19"): ("sha256", "hkdf"),
+    der.oid("1.2.840.113549.1.9.16.3.20"): ("sha384", "hkdf"),
+    der.oid("1.2.840.113549.1.9.16.3.21"): ("sha512", "hkdf"),
 }
 #: Key wraps: size of their key, and whether they are of AES.
 WRAPS = {
@@ -51,6 +58,8 @@ WRAPS = {
     der.oid("2.16.840.1.101.3.4.1.45"): (32, True),
     der.oid("1.2.840.113549.1.9.16.3.6"): (24, False),
 }
+#: The fixed initialization vector of the 3DES key wrap (RFC 3217 section 3.2).
+_TRIPLE_DES_WRAP_IV = bytes.fromhex("4adda22c79e82105")
 
 
 @dataclass(frozen=True)
@@ -72,18 +81,20 @@ class Agreed:
     user_material: bytes | None = None
 
 
-def unwrap(private_key: Any, agreed: Agreed, wrapped: bytes) -> bytes:
+def unwrap(private_key: Any, parameters: Agreed, wrapped_key: bytes) -> bytes:
     """The content key.
 
     Raises:
         ValueError: the point is not on the key's curve, or the wrapped key does not unwrap.
         DataUnsupported: the key's type agrees on nothing here.
     """
-    size, of_aes = WRAPS[agreed.wrap_name]
-    secret = _agree_on_secret(private_key, agreed.point)
-    for wrapping_key in _derive_keys(secret, agreed, size):  # a wrap says whether its key is the right one
-        with contextlib.suppress(ValueError, InvalidUnwrap):
-            return aes_key_unwrap(wrapping_key, wrapped) if of_aes else _unwrap_3des(wrapping_key, wrapped)
+    key_size, is_aes = WRAPS[parameters.wrap_name]
+    secret = _agree_on_secret(private_key, parameters.point)
+    for wrapping_key in _derive_keys(secret, parameters, key_size):
+        with contextlib.suppress(ValueError, InvalidUnwrap):  # the wrap's integrity check rejects a wrong key
+            if is_aes:
+                return aes_key_unwrap(wrapping_key, wrapped_key)
+            return _unwrap_3des(wrapping_key, wrapped_key)
     raise ValueError("not wrapped with this key")
 
 
@@ -93,44 +104,59 @@ def _agree_on_secret(private_key: Any, point: bytes) -> bytes:
         # Refuses points that are not on the curve, or the answers would tell of the private key.
         peer = ec.EllipticCurvePublicKey.from_encoded_point(public_key.curve, point)
         return bytes(private_key.exchange(ec.ECDH(), peer))
-    for algorithm in filter(can_only_agree, BY_WORD):
-        kind = BY_WORD[algorithm].keys("Public")
-        if isinstance(public_key, kind):
-            return bytes(private_key.exchange(kind.from_public_bytes(point)))
+
+    for algorithm in BY_WORD:
+        if not can_only_agree(algorithm):
+            continue
+        public_key_class = BY_WORD[algorithm].keys("Public")
+        if isinstance(public_key, public_key_class):
+            return bytes(private_key.exchange(public_key_class.from_public_bytes(point)))
     raise DataUnsupported("ECDH with this key type is unsupported")
 
 
-def _derive_keys(secret: bytes, agreed: Agreed, size: int) -> Iterator[bytes]:
+def _derive_keys(secret: bytes, parameters: Agreed, key_size: int) -> Iterator[bytes]:
     """The wrapping key; with HKDF and user material the few that programs make of it.
 
     The material is the salt (RFC 8418 section 2.2). Whether it stands in the shared info as well, as RFC 5753 has it,
     programs read in two ways, and some know it there only.
     """
-    name, function = SCHEMES[agreed.scheme]
-    algorithm = getattr(hashes, name.upper())()
-    material = agreed.user_material
-    if function != "hkdf":
-        yield X963KDF(algorithm, size, _encode_shared_info(agreed, size, material)).derive(secret)
+    hash_name, kdf_name = SCHEMES[parameters.scheme]
+    algorithm = getattr(hashes, hash_name.upper())()
+    material = parameters.user_material
+    if kdf_name != "hkdf":
+        shared_info = _encode_shared_info(parameters, key_size, material)
+        yield X963KDF(algorithm, key_size, shared_info).derive(secret)
         return
-    for salt, informed in dict.fromkeys(((material, material), (material, None), (None, material))):
-        yield HKDF(algorithm, size, salt, _encode_shared_info(agreed, size, informed)).derive(secret)
 
-
-def _encode_shared_info(agreed: Agreed, size: int, material: bytes | None) -> bytes:
-    """ECC-CMS-SharedInfo (RFC 5753 section 7.2)."""
-    parts = [agreed.wrap]
+    variants = [(material, material)]
     if material is not None:
-        parts.append(der.write(0xA0, der.write(der.OCTET_STRING, material)))
-    parts.append(der.write(0xA2, der.write(der.OCTET_STRING, (size * 8).to_bytes(4, "big"))))
-    return der.write(der.SEQUENCE, *parts)
+        variants += [(material, None), (None, material)]
+    for salt, material_in_info in variants:
+        shared_info = _encode_shared_info(parameters, key_size, material_in_info)
+        yield HKDF(algorithm, key_size, salt, shared_info).derive(secret)
 
 
-def _unwrap_3des(key: bytes, wrapped: bytes) -> bytes:
+def _encode_shared_info(parameters: Agreed, key_size: int, user_material: bytes | None) -> bytes:
+    """ECC-CMS-SharedInfo (RFC 5753 section 7.2)."""
+    fields = [parameters.wrap]
+    if user_material is not None:
+        fields.append(der.write(0xA0, der.write(der.OCTET_STRING, user_material)))  # entityUInfo
+    key_bits = (key_size * 8).to_bytes(4, "big")
+    fields.append(der.write(0xA2, der.write(der.OCTET_STRING, key_bits)))  # suppPubInfo
+    return der.write(der.SEQUENCE, *fields)
+
+
+def _unwrap_3des(wrapping_key: bytes, wrapped_key: bytes) -> bytes:
     """RFC 3217 section 3.2; programs wrap keys of every size with it."""
-    if len(wrapped) % 8 or not 24 < len(wrapped) <= 64:
+    if len(wrapped_key) % 8 or not 24 < len(wrapped_key) <= 64:
         raise ValueError("not a wrapped 3DES key")
-    inner = content_ciphers.decrypt_cbc("3des", key, bytes.fromhex("4adda22c79e82105"), wrapped)[::-1]
-    opened = content_ciphers.decrypt_cbc("3des", key, inner[:8], inner[8:])
-    if not hmac.compare_digest(hashlib.sha1(opened[:-8]).digest()[:8], opened[-8:]):  # noqa: S324
+
+    reversed_inner = content_ciphers.decrypt_cbc("3des", wrapping_key, _TRIPLE_DES_WRAP_IV, wrapped_key)
+    inner = reversed_inner[::-1]  # an initialization vector, followed by ciphertext
+    plaintext = content_ciphers.decrypt_cbc("3des", wrapping_key, inner[:8], inner[8:])
+
+    content_key = plaintext[:-8]
+    checksum = plaintext[-8:]
+    if not hmac.compare_digest(hashlib.sha1(content_key).digest()[:8], checksum):  # noqa: S324
         raise ValueError("not wrapped with this key")
-    return opened[:-8]
+    return content_key

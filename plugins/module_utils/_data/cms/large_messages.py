@@ -14,8 +14,8 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
-from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
     ber_walk,
     content_ciphers,
@@ -32,24 +32,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
+#: How many bytes at the beginning of the file are held in memory.
 _HEAD = 8 << 20
 _CHUNK = 4 << 20
 _MOST_TRIES = 4
+#: The marker that terminates a BER element of indefinite length.
 _END = b"\x00\x00"
+#: The maximum size of a BER element's tag and length.
 _LONGEST_HEADER = 10
+
+#: The priorities of a private key; the lowest number is tried first.
+_NAMED = 0
+_WITHOUT_CERTIFICATES = 1
+_NOT_NAMED = 2
+#: Added to the priority if the content key could not be decrypted, and is a random substitute.
+_RANDOM_KEY_PENALTY = 2
 
 
 class LargeMessage:
     """An encrypted message in an open file."""
 
-    def __init__(self, file: int, size: int) -> None:
+    def __init__(self, descriptor: int, size: int) -> None:
         """
         Raises:
             DataDamaged, DataUnsupported, DataTooLarge, NotEncrypted: as ``messages.decrypt``.
         """
-        self._file = file
+        self._file = descriptor
         self._size = size
-        self._head = os.pread(file, _HEAD, 0)
+        self._head = os.pread(descriptor, _HEAD, 0)
         try:
             self._read()
         except FormatError as error:
@@ -63,99 +73,108 @@ class LargeMessage:
                 "a file of this size must be DER, not text: convert it with openssl cms -cmsout -inform PEM -outform "
                 "DER and use the result as the source"
             )
-        place = self._enter(0, der.SEQUENCE)
-        kind, place = self._take(place, der.OID)
-        messages.require_enveloped(kind)
-        self._authenticated = kind == messages.AUTH_ENVELOPED_DATA
-        place = self._enter(self._enter(place, 0xA0), der.SEQUENCE)
-        dummy, place = self._take(place, der.INTEGER)
-        if self._head[place] == 0xA0:  # originatorInfo
-            dummy, place = self._take(place, 0xA0)
-        infos = ber_walk.read_element(self._head, place, len(self._head))
-        self.keys, self.passed_over = recipients.read(self._head, infos)
-        place = self._enter(infos[3], der.SEQUENCE)
-        self.content_type, place = self._take(place, der.OID)
-        algorithm, place = self._take(place, der.SEQUENCE)
-        fields = recipients.as_der(algorithm).children()
-        self.cipher = content_ciphers.read(fields[0].whole, fields[1] if len(fields) > 1 else None)
-        self._content = place
 
-    def _enter(self, place: int, tag: int) -> int:
+        offset = self._enter(0, der.SEQUENCE)  # ContentInfo
+        message_type, offset = self._take(offset, der.OID)
+        messages.require_enveloped(message_type)
+        self._authenticated = message_type == messages.AUTH_ENVELOPED_DATA
+        offset = self._enter(offset, 0xA0)  # content
+
+        offset = self._enter(offset, der.SEQUENCE)  # EnvelopedData or AuthEnvelopedData
+        _version, offset = self._take(offset, der.INTEGER)
+        if self._head[offset] == 0xA0:
+            _originator_info, offset = self._take(offset, 0xA0)
+        recipient_infos = ber_walk.read_element(self._head, offset, len(self._head))
+        self.keys, self.passed_over = recipients.read(self._head, recipient_infos)
+        _tag, _start, _stop, offset = recipient_infos
+
+        offset = self._enter(offset, der.SEQUENCE)  # EncryptedContentInfo
+        self.content_type, offset = self._take(offset, der.OID)
+        algorithm, offset = self._take(offset, der.SEQUENCE)
+        self.cipher = messages.read_content_cipher(recipients.as_der(algorithm))
+        self._content = offset
+
+    def _enter(self, offset: int, expected_tag: int) -> int:
         """Where the content of an element begins, whose end may be far behind."""
-        found, start, dummy = ber_walk.read_header(self._head, place, len(self._head), self._size)
-        if found != tag:
+        tag, start, _stop = ber_walk.read_header(self._head, offset, len(self._head), self._size)
+        if tag != expected_tag:
             raise DataDamaged("it is not an encrypted message")
         return start
 
-    def _take(self, place: int, tag: int) -> tuple[bytes, int]:
+    def _take(self, offset: int, expected_tag: int) -> tuple[bytes, int]:
         """A small element, whole, and the place behind it."""
-        element = ber_walk.read_element(self._head, place, len(self._head))
-        if element[0] != tag:
+        tag, _start, _stop, end = ber_walk.read_element(self._head, offset, len(self._head))
+        if tag != expected_tag:
             raise DataDamaged("it is not an encrypted message")
-        return self._head[place : element[3]], element[3]
+        return self._head[offset:end], end
 
     def walk_pieces(self) -> Iterator[bytes]:
         """The ciphertext; ``self._behind`` is then the place behind it."""
         tag, start, stop = self._read_header(self._content)
-        if tag == 0x80 and stop is not None:
-            for place in range(start, stop, _CHUNK):
-                yield self._pread(place, min(_CHUNK, stop - place))
+        if tag == 0x80 and stop is not None:  # a primitive octet string
+            for offset in range(start, stop, _CHUNK):
+                yield self._pread(offset, min(_CHUNK, stop - offset))
             self._behind = stop
-        elif tag == 0xA0:
+        elif tag == 0xA0:  # a constructed octet string
             yield from self._walk_strings(start, stop)
         else:
             raise DataDamaged("the message has no encrypted content: the content is detached or truncated")
 
-    def _walk_strings(self, place: int, stop: int | None) -> Iterator[bytes]:
+    def _walk_strings(self, offset: int, stop: int | None) -> Iterator[bytes]:
         """The octet strings that a content consists of, read many at once."""
         buffer = b""
-        base = place
-        while stop is None or place < stop:
-            if len(buffer) - (place - base) < _LONGEST_HEADER:
-                buffer = self._pread_up_to(place, _CHUNK)
-                base = place
-            begin = place - base
-            if stop is None and buffer[begin : begin + 2] == _END:
-                place += 2
+        buffer_offset = offset  # the file offset of the buffer's first byte
+        while stop is None or offset < stop:
+            if len(buffer) - (offset - buffer_offset) < _LONGEST_HEADER:
+                buffer = self._pread_up_to(offset, _CHUNK)
+                buffer_offset = offset
+            position = offset - buffer_offset
+            if stop is None and buffer[position : position + 2] == _END:
+                offset += 2
                 break
-            tag, start, end = ber_walk.read_header(buffer, begin, len(buffer), self._size)
-            if tag != der.OCTET_STRING or end is None:
+
+            tag, piece_start, piece_stop = ber_walk.read_header(buffer, position, len(buffer), self._size)
+            if tag != der.OCTET_STRING or piece_stop is None:
                 raise DataDamaged("a constructed octet string contains an element of another type")
-            if end <= len(buffer):
-                yield buffer[start:end]
-            else:
-                for part in range(base + start, base + end, _CHUNK):
-                    yield self._pread(part, min(_CHUNK, base + end - part))
+
+            offset = buffer_offset + piece_stop
+            if piece_stop <= len(buffer):
+                yield buffer[piece_start:piece_stop]
+            else:  # the piece extends beyond the buffer
+                for chunk_offset in range(buffer_offset + piece_start, offset, _CHUNK):
+                    yield self._pread(chunk_offset, min(_CHUNK, offset - chunk_offset))
                 buffer = b""
-                base = base + end
-                place = base
-                continue
-            place = base + end
-        self._behind = place
+                buffer_offset = offset
+        self._behind = offset
 
     def read_authentication(self) -> tuple[bytes, bytes]:
         """The tag and what it protects beside the content, which stand behind the content."""
-        for dummy in self.walk_pieces():
-            pass
-        rest = self._pread_up_to(self._behind, _CHUNK)
-        place = 2 if rest[:2] == _END else 0  # of the encrypted content's info
-        parts = []
-        while place < len(rest) and rest[place : place + 2] != _END:
-            element = ber_walk.read_element(rest, place, len(rest))
-            parts.append((*element, place))
-            place = element[3]
-        return messages.read_authentication(rest, parts)
+        for _piece in self.walk_pieces():
+            pass  # only to find the end of the ciphertext
+        trailer = self._pread_up_to(self._behind, _CHUNK)
 
-    def _read_header(self, place: int) -> tuple[int, int, int | None]:
-        buffer = self._pread_up_to(place, _LONGEST_HEADER)
+        offset = 0
+        if trailer[:2] == _END:  # it terminates the EncryptedContentInfo
+            offset = 2
+        fields = []
+        while offset < len(trailer) and trailer[offset : offset + 2] != _END:
+            tag, start, stop, end = ber_walk.read_element(trailer, offset, len(trailer))
+            fields.append((tag, start, stop, end, offset))
+            offset = end
+        return messages.read_authentication(trailer, fields)
+
+    def _read_header(self, offset: int) -> tuple[int, int, int | None]:
+        buffer = self._pread_up_to(offset, _LONGEST_HEADER)
         tag, start, stop = ber_walk.read_header(buffer, 0, len(buffer), self._size)
-        return tag, place + start, None if stop is None else place + stop
+        if stop is None:
+            return tag, offset + start, None
+        return tag, offset + start, offset + stop
 
-    def _pread_up_to(self, place: int, size: int) -> bytes:
-        return os.pread(self._file, size, place)
+    def _pread_up_to(self, offset: int, size: int) -> bytes:
+        return os.pread(self._file, size, offset)
 
-    def _pread(self, place: int, size: int) -> bytes:
-        content = os.pread(self._file, size, place)
+    def _pread(self, offset: int, size: int) -> bytes:
+        content = os.pread(self._file, size, offset)
         if len(content) != size:
             raise DataDamaged("the message is truncated")
         return content
@@ -166,54 +185,78 @@ class LargeMessage:
         return self._authenticated
 
 
-def decrypt(file: int, size: int, keys: Sequence[Decryptor], output: Any) -> Decryptor:
+def decrypt(descriptor: int, size: int, keys: Sequence[Decryptor], output: streamed_output.Nowhere) -> Decryptor:
     """Write the content of a message to an output; whose key opened it.
 
     Raises:
         DataError: it is not decrypted, and the output is empty again.
         TokenError: a token fails.
     """
-    message = LargeMessage(file, size)
+    message = LargeMessage(descriptor, size)
     chosen = _choose_keys(message, keys)
     if not chosen:
         raise envelopes.explain_recipients(message.keys, message.passed_over)
-    tag, bound = message.read_authentication() if message.is_authenticated else (b"", b"")
+
+    tag = b""
+    aad = b""
+    if message.is_authenticated:
+        tag, aad = message.read_authentication()
+
     for content_key, key in chosen:
         try:
-            stream = content_ciphers.open_stream(message.cipher, content_key, tag, bound)
+            stream = content_ciphers.open_stream(message.cipher, content_key, tag, aad)
             _write(message, stream, output)
             return key
         except DataNotOpened:
             output.restart()
-    # With implicit rejection, a key that the message does not name sometimes yields noise of the right length.
-    if all(key.serves(encrypted) is False for dummy, key in chosen for encrypted in message.keys):
+
+    # With implicit rejection, a key that the message does not name sometimes yields random bytes of the right length.
+    if not any(_may_be_recipient(key, message) for _content_key, key in chosen):
         raise envelopes.explain_recipients(message.keys, message.passed_over)
     raise DataNotOpened(content_ciphers.NOT_OPENED)
 
 
-def _write(message: LargeMessage, stream: Any, output: Any) -> None:
-    is_plain = message.content_type == messages.DATA
-    if not is_plain:
+def _may_be_recipient(key: Decryptor, message: LargeMessage) -> bool:
+    """Return whether the message names this key, or may do so because the key's certificates are unknown."""
+    return any(key.serves(encrypted_key) is not False for encrypted_key in message.keys)
+
+
+def _write(message: LargeMessage, stream: content_ciphers._Stream, output: streamed_output.Nowhere) -> None:
+    needs_content_info = message.content_type != messages.DATA
+    if needs_content_info:
         output.write(b"\x30\x80" + message.content_type + b"\xa0\x80")
     for piece in message.walk_pieces():
         output.write(stream.update(piece))
     output.write(stream.finish())
-    if not is_plain:
+    if needs_content_info:
         output.write(2 * _END)
 
 
 def _choose_keys(message: LargeMessage, keys: Sequence[Decryptor]) -> list[tuple[bytes, Decryptor]]:
     """The content keys to try, the likeliest first."""
+    candidates: list[envelopes.Candidate] = []
+    for encrypted_key in message.keys:
+        for key in keys:
+            if key.fits(encrypted_key):
+                candidates.append((encrypted_key, key))
+
     ranked: list[tuple[int, bytes, Decryptor]] = []
-    pairs = [(encrypted, key) for encrypted in message.keys for key in keys if key.fits(encrypted)]
-    for encrypted, key in pairs[: envelopes.MOST_TRIES]:
-        content_key, came_out = key.try_open(encrypted, message.cipher.key_size)
-        named = _rank(encrypted, key)
-        if came_out or named < 2:  # of keys that are not named only what came out of the message counts
-            ranked.append((named + 2 * (not came_out), content_key, key))
+    for encrypted_key, key in candidates[: envelopes.MOST_TRIES]:
+        content_key, was_decrypted = key.try_open(encrypted_key, message.cipher.key_size)
+        priority = _rank(encrypted_key, key)
+        if was_decrypted:
+            ranked.append((priority, content_key, key))
+        elif priority != _NOT_NAMED:  # a key that is not named counts only if it really decrypts the content key
+            ranked.append((priority + _RANDOM_KEY_PENALTY, content_key, key))
+
     ranked.sort(key=lambda row: row[0])
-    return [(content_key, key) for dummy, content_key, key in ranked[:_MOST_TRIES]]
+    return [(content_key, key) for _priority, content_key, key in ranked[:_MOST_TRIES]]
 
 
-def _rank(encrypted: EncryptedKey, key: Decryptor) -> int:
-    return {True: 0, None: 1, False: 2}[key.serves(encrypted)]
+def _rank(encrypted_key: EncryptedKey, key: Decryptor) -> int:
+    is_recipient = key.serves(encrypted_key)
+    if is_recipient is None:
+        return _WITHOUT_CERTIFICATES
+    if is_recipient:
+        return _NAMED
+    return _NOT_NAMED

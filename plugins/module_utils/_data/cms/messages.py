@@ -17,9 +17,9 @@ from __future__ import annotations
 import base64
 import binascii
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any, Optional
+from typing import Optional
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
     ber_walk,
@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import 
     envelopes,
     recipients,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.envelopes import Envelope, Opened
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -38,9 +39,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 _PKCS7 = "1.2.840.113549.1.7."
-DATA, SIGNED_DATA, ENVELOPED_DATA = (der.oid(f"{_PKCS7}{number}") for number in (1, 2, 3))
+DATA = der.oid(f"{_PKCS7}1")
+SIGNED_DATA = der.oid(f"{_PKCS7}2")
+ENVELOPED_DATA = der.oid(f"{_PKCS7}3")
 AUTH_ENVELOPED_DATA = der.oid("1.2.840.113549.1.9.16.1.23")
 COMPRESSED_DATA = der.oid("1.2.840.113549.1.9.16.1.9")
+#: The known content types that this module does not decrypt, with their descriptions for error messages.
 _OTHERS = {
     SIGNED_DATA: "signed",
     DATA: "plain data",
@@ -50,19 +54,21 @@ _OTHERS = {
     der.oid("1.2.840.113549.1.9.16.1.2"): "authenticated, not encrypted",
     COMPRESSED_DATA: "compressed",
 }
+#: The encrypted types among them: SignedAndEnvelopedData and EncryptedData.
 _UNREADABLE = (der.oid(f"{_PKCS7}4"), der.oid(f"{_PKCS7}6"))
 _TAG_SIZE = 16
-Info = tuple[bytes, Optional[tuple[int, int, int, int]]]
+#: A parsed ContentInfo: the DER-encoded OID of its content type, and its content if it has any.
+Info = tuple[bytes, Optional[ber_walk.Element]]
 _PEM_BEGIN = re.compile(rb"-----BEGIN ([A-Z0-9 #]{1,40})-----")
 #: Byte-order marks and blanks.
 _BEFORE = b"\xef\xbb\xbf\xfe\xff \t\r\n"
 
 
 def decrypt(
-    message: Any,
+    message: Buffer,
     keys: Sequence[Decryptor],
-    read_as: Callable[[bytes, bytes], Any] | None = None,
-    info: Info | None = None,
+    parse_content: envelopes.ContentParser | None = None,
+    content_info: Info | None = None,
 ) -> Opened:
     """The content of a message in DER or BER.
 
@@ -77,19 +83,21 @@ def decrypt(
         NotEncrypted, NoKeyForData, DataNotOpened, DataDamaged, DataUnsupported, DataTooLarge: see there.
         TokenError: a token fails.
     """
-    return open_envelope(read(message, info), keys, read_as)
+    envelope = read(message, content_info)
+    return open_envelope(envelope, keys, parse_content)
 
 
-def remove_armor(data: bytes) -> Any:
+def remove_armor(data: bytes) -> memoryview:
     """A message out of PEM or bare base64, or as it is.
 
     Raises:
         DataDamaged: it is none of these.
     """
-    begin = data[:4096]
-    if looks_like_pem(begin):
-        return memoryview(_decode_base64(_find_pem_body(_trim_text(data))))
-    if data[:1] != b"\x30" and looks_like_base64(begin):
+    beginning = data[:4096]
+    if looks_like_pem(beginning):
+        body = _find_pem_body(_trim_text(data))
+        return memoryview(_decode_base64(body))
+    if data[:1] != b"\x30" and looks_like_base64(beginning):
         return memoryview(_decode_base64(_trim_text(data)))
     return memoryview(data)
 
@@ -107,12 +115,16 @@ def looks_like_base64(data: bytes) -> bool:
 def read_beginning(data: bytes) -> bytes:
     """The first bytes of a file without its PEM or base64, if it has that."""
     text = _trim_text(data[:4096])
-    armor = _PEM_BEGIN.match(text)
-    if armor is None and not text.startswith(b"M"):
+    begin_line = _PEM_BEGIN.match(text)
+    if begin_line is not None:
+        text = text[begin_line.end() :]
+    elif not text.startswith(b"M"):
         return data
-    digits = b"".join(text[armor.end() if armor else 0 :][:400].split())
+
+    digits = b"".join(text[:400].split())
+    whole_groups = digits[: len(digits) // 4 * 4]
     try:
-        return binascii.a2b_base64(digits[: len(digits) // 4 * 4])
+        return binascii.a2b_base64(whole_groups)
     except binascii.Error:
         return b""
 
@@ -122,56 +134,61 @@ def _trim_text(data: bytes) -> bytes:
 
     A message may be too large for pem.plain, which looks at every line.
     """
-    return (data.replace(b"\0", b"") if b"\0" in data[:8] else data).lstrip(_BEFORE)
+    if b"\0" in data[:8]:
+        data = data.replace(b"\0", b"")
+    return data.lstrip(_BEFORE)
 
 
-def wrap(content: bytes, kind: bytes) -> bytes:
+def wrap(content: bytes, content_type: bytes) -> bytes:
     """The content as a file: bytes as they are, and a ContentInfo around every other type, so that tools read it."""
-    if kind == DATA:
+    if content_type == DATA:
         return content
-    return der.write(der.SEQUENCE, kind, der.write(0xA0, content))
+    return der.write(der.SEQUENCE, content_type, der.write(0xA0, content))
 
 
-def is_plain(kind: bytes) -> bool:
+def is_plain(content_type: bytes) -> bool:
     """Whether a message of this type is known, and its content is not encrypted."""
-    return kind in _OTHERS and kind not in _UNREADABLE
+    return content_type in _OTHERS and content_type not in _UNREADABLE
 
 
-def read(message: Any, info: Info | None = None) -> Envelope:
+def read(message: Buffer, content_info: Info | None = None) -> Envelope:
     """An encrypted message taken apart; ``info`` as in ``decrypt``.
 
     Raises:
         NotEncrypted, DataDamaged, DataUnsupported, DataTooLarge: as ``decrypt``.
     """
     with ber_walk.Bounded():
-        return _read(message, info or read_content_info(message))
+        if content_info is None:
+            content_info = read_content_info(message)
+        return _read(message, content_info)
 
 
-def _read(message: Any, info: Info) -> Envelope:
-    name, content = info
-    require_enveloped(name)
+def _read(message: Buffer, content_info: Info) -> Envelope:
+    message_type, content = content_info
+    require_enveloped(message_type)
     if content is None:
         raise DataDamaged("the message has no content")
+
     try:
-        return _read_envelope(message, content, name == AUTH_ENVELOPED_DATA)
+        return _read_envelope(message, content, message_type == AUTH_ENVELOPED_DATA)
     except FormatError as error:
         raise DataDamaged(f"the message cannot be read ({error})") from error
     except (IndexError, ValueError) as error:
         raise DataDamaged("the message cannot be read: a required element is missing") from error
 
 
-def require_enveloped(name: bytes) -> None:
+def require_enveloped(content_type: bytes) -> None:
     """Raise NotEncrypted or DataUnsupported for a type of message that is not encrypted to recipients."""
-    if name in _OTHERS and name not in _UNREADABLE:
-        raise NotEncrypted(f"there is nothing to decrypt: it is {_OTHERS[name]}")
-    if name in _UNREADABLE:
-        raise DataUnsupported(f"it is {_OTHERS[name]}, which is unsupported")
-    if name not in (ENVELOPED_DATA, AUTH_ENVELOPED_DATA):
-        raise DataUnsupported(f"the message type is unsupported ({recipients.show(name)})")
+    if content_type in _OTHERS and content_type not in _UNREADABLE:
+        raise NotEncrypted(f"there is nothing to decrypt: it is {_OTHERS[content_type]}")
+    if content_type in _UNREADABLE:
+        raise DataUnsupported(f"it is {_OTHERS[content_type]}, which is unsupported")
+    if content_type not in (ENVELOPED_DATA, AUTH_ENVELOPED_DATA):
+        raise DataUnsupported(f"the message type is unsupported ({recipients.show(content_type)})")
 
 
 def open_envelope(
-    envelope: Envelope, keys: Sequence[Decryptor], read_as: Callable[[bytes, bytes], Any] | None = None
+    envelope: Envelope, keys: Sequence[Decryptor], parse_content: envelopes.ContentParser | None = None
 ) -> Opened:
     """Decrypt it with the key of one of its recipients; first those that it names, then those that may be tried.
 
@@ -181,28 +198,42 @@ def open_envelope(
     Raises:
         NoKeyForData, DataNotOpened, DataUnsupported, TokenError: as ``decrypt``.
     """
-    fitting = [(key.serves(encrypted), encrypted, key) for encrypted in envelope.keys for key in keys]
-    attempt = envelopes.Attempt(envelope, read_as)
-    for answer in (True, None):
-        pairs = [(encrypted, key) for serves, encrypted, key in fitting if serves is answer]
-        attempt.all(pairs, named=answer is True)
-        if attempt.is_sure:
-            break
-    if not attempt.is_sure and not any(pair[0] for pair in fitting):
-        attempt.guess([(encrypted, key) for serves, encrypted, key in fitting if serves is False])
-    return attempt.result()
+    named: list[envelopes.Candidate] = []
+    without_certificates: list[envelopes.Candidate] = []
+    not_named: list[envelopes.Candidate] = []
+    for encrypted_key in envelope.keys:
+        for key in keys:
+            is_recipient = key.serves(encrypted_key)
+            if is_recipient is None:
+                without_certificates.append((encrypted_key, key))
+            elif is_recipient:
+                named.append((encrypted_key, key))
+            else:
+                not_named.append((encrypted_key, key))
+
+    search = envelopes.Attempt(envelope, parse_content)
+    search.all(named, named=True)
+    if not search.is_sure:
+        search.all(without_certificates, named=False)
+    if not search.is_sure and not named:
+        search.guess(not_named)
+    return search.result()
 
 
-# --- the structure ---------------------------------------------------------------------------------------------------
+# --- Parsing ---------------------------------------------------------------------------------------------------------
 
 
 def _find_pem_body(data: bytes) -> bytes:
     """The base64 of the first block, without the headers that it may have."""
-    begin = _PEM_BEGIN.match(data)
-    end = -1 if begin is None else data.find(b"-----END " + begin[1] + b"-----", begin.end())
-    if begin is None or end < 0:
+    begin_line = _PEM_BEGIN.match(data)
+    end = -1
+    if begin_line is not None:
+        end = data.find(b"-----END " + begin_line[1] + b"-----", begin_line.end())
+    if begin_line is None or end < 0:
         raise DataDamaged("the PEM block has no END line")
-    return data[begin.end() : end].replace(b"\r", b"").strip().rsplit(b"\n\n", 1)[-1]
+
+    body = data[begin_line.end() : end].replace(b"\r", b"").strip()
+    return body.rsplit(b"\n\n", 1)[-1]  # a blank line follows the headers
 
 
 def _decode_base64(text: bytes) -> bytes:
@@ -212,81 +243,107 @@ def _decode_base64(text: bytes) -> bytes:
         raise DataDamaged("the message's base64 is truncated or altered") from error
 
 
-def read_content_info(message: Any) -> Info:
+def read_content_info(message: Buffer) -> Info:
     """The type of a message (DER of an object identifier), and where its content is.
 
     Raises:
         DataDamaged: it is no message.
     """
-    tag, start, stop, dummy = ber_walk.read_element(message, 0, len(message))
+    tag, start, stop, _end = ber_walk.read_element(message, 0, len(message))
     if tag != der.SEQUENCE:
         raise DataDamaged("it is not a CMS or PKCS#7 message")
-    inside = ber_walk.walk_children(message, start, stop)
-    tag, begin, end, dummy = next(inside, (0, 0, 0, 0))
-    if tag != der.OID or end - begin > 64:
+
+    fields = ber_walk.walk_children(message, start, stop)
+    tag, oid_start, oid_stop, _end = next(fields, (0, 0, 0, 0))
+    if tag != der.OID or oid_stop - oid_start > 64:
         raise DataDamaged("it is not a CMS or PKCS#7 message")
-    name = bytes(message[begin - 2 : end])
-    explicit = next(inside, None)
-    if explicit is None or explicit[0] != 0xA0:
-        return name, None
-    return name, ber_walk.read_element(message, explicit[1], explicit[2])
+    content_type = bytes(message[oid_start - 2 : oid_stop])  # with its tag and length
+
+    tag, content_start, content_stop, _end = next(fields, (0, 0, 0, 0))
+    if tag != 0xA0:
+        return content_type, None
+    return content_type, ber_walk.read_element(message, content_start, content_stop)
 
 
-def _read_envelope(data: Any, content: tuple[int, int, int, int], authenticated: bool) -> Envelope:
-    tag, start, stop, dummy = content
-    parts = list(recipients.walk_with_starts(data, start, stop))
-    if tag != der.SEQUENCE or not parts or parts.pop(0)[0] != der.INTEGER:
+def _read_envelope(data: Buffer, content: ber_walk.Element, is_auth_enveloped: bool) -> Envelope:
+    tag, start, stop, _end = content
+    fields = list(recipients.walk_with_starts(data, start, stop))
+    if tag != der.SEQUENCE or not fields or fields[0].tag != der.INTEGER:
         raise DataDamaged("it is not an encrypted message")
-    if parts and parts[0][0] == 0xA0:  # originatorInfo
-        parts.pop(0)
-    if len(parts) < 2 or parts[0][0] != der.SET or parts[1][0] != der.SEQUENCE:
+
+    del fields[0]  # version
+    if fields and fields[0].tag == 0xA0:
+        del fields[0]  # originatorInfo
+    if len(fields) < 2 or fields[0].tag != der.SET or fields[1].tag != der.SEQUENCE:
         raise DataDamaged("it is not an encrypted message")
-    recipient_infos = parts[0]
-    encrypted = parts[1]
-    rest = parts[2:]
-    keys, passed_over = recipients.read(data, recipient_infos)
-    kind, cipher, pieces = _read_encrypted_content(data, encrypted)
-    if authenticated and not cipher.authenticated:
-        raise DataDamaged("the content cipher is invalid for this message type")
-    tag_bytes, bound = read_authentication(data, rest) if authenticated else (b"", b"")
-    if cipher.authenticated and not authenticated:  # as BouncyCastle writes it
-        pieces, tag_bytes = _split_tag(pieces)
-        cipher = replace(cipher, tag_size=len(tag_bytes))
-    return Envelope(tuple(keys), tuple(passed_over), kind, cipher, pieces, tag_bytes, bound)
+    recipient_infos, encrypted_content_info, *trailing_fields = fields
+
+    encrypted_keys, unsupported_recipients = recipients.read(data, recipient_infos.element)
+    content_type, cipher, pieces = _read_encrypted_content(data, encrypted_content_info)
+
+    auth_tag = b""
+    aad = b""
+    if is_auth_enveloped:
+        if not cipher.authenticated:
+            raise DataDamaged("the content cipher is invalid for this message type")
+        auth_tag, aad = read_authentication(data, trailing_fields)
+    elif cipher.authenticated:  # BouncyCastle writes this, with the tag appended to the ciphertext
+        pieces, auth_tag = _split_tag(pieces)
+        cipher = replace(cipher, tag_size=len(auth_tag))
+    return Envelope(tuple(encrypted_keys), tuple(unsupported_recipients), content_type, cipher, pieces, auth_tag, aad)
 
 
-def _split_tag(pieces: Sequence[Any]) -> tuple[Sequence[Any], bytes]:
+def _split_tag(pieces: Sequence[Buffer]) -> tuple[Sequence[Buffer], bytes]:
     """The ciphertext, and the tag in its last 16 bytes, whatever size the parameters name."""
-    left = list(pieces)
+    remaining = list(pieces)
     tag = b""
-    while left and len(tag) < _TAG_SIZE:
-        last = left.pop()
-        begin = max(0, len(last) - _TAG_SIZE + len(tag))
-        tag = bytes(last[begin:]) + tag
-        left += [last[:begin]] if begin else []
+    while remaining and len(tag) < _TAG_SIZE:
+        last_piece = remaining.pop()
+        tag_start = max(0, len(last_piece) - _TAG_SIZE + len(tag))
+        tag = bytes(last_piece[tag_start:]) + tag
+        if tag_start:
+            remaining.append(last_piece[:tag_start])
+
     if len(tag) < _TAG_SIZE:
         raise DataDamaged("the message is truncated: its content is shorter than an authentication tag")
-    return left, tag
+    return remaining, tag
 
 
-def _read_encrypted_content(data: Any, content_info: Any) -> tuple[bytes, content_ciphers.ContentCipher, Sequence[Any]]:
-    parts = list(recipients.walk_with_starts(data, content_info[1], content_info[2]))
-    if len(parts) < 2 or parts[0][0] != der.OID or parts[1][0] != der.SEQUENCE:
+def _read_encrypted_content(
+    data: Buffer, encrypted_content_info: recipients.Field
+) -> tuple[bytes, content_ciphers.ContentCipher, Sequence[Buffer]]:
+    _tag, start, stop, _end = encrypted_content_info.element
+    fields = list(recipients.walk_with_starts(data, start, stop))
+    if len(fields) < 2 or fields[0].tag != der.OID or fields[1].tag != der.SEQUENCE:
         raise DataDamaged("the encrypted content has no cipher")
-    kind = bytes(data[parts[0][4] : parts[0][3]])
-    fields = recipients.read_small(data, parts[1][4], parts[1][3]).children()
-    cipher = content_ciphers.read(fields[0].whole, fields[1] if len(fields) > 1 else None)
-    if len(parts) < 3 or parts[2][0] & ~ber_walk.CONSTRUCTED != 0x80:
+
+    content_type = bytes(data[fields[0].start : fields[0].end])
+    algorithm = recipients.read_small(data, fields[1].start, fields[1].end)
+    cipher = read_content_cipher(algorithm)
+
+    if len(fields) < 3 or fields[2].tag & ~ber_walk.CONSTRUCTED != 0x80:
         raise DataDamaged("the message has no encrypted content: the content is detached or truncated")
-    return kind, cipher, ber_walk.read_octets(data, parts[2][:4])
+    return content_type, cipher, ber_walk.read_octets(data, fields[2].element)
 
 
-def read_authentication(data: Any, rest: list[Any]) -> tuple[bytes, bytes]:
+def read_content_cipher(algorithm_identifier: der.Element) -> content_ciphers.ContentCipher:
+    """Return the content cipher that a ContentEncryptionAlgorithmIdentifier describes."""
+    fields = algorithm_identifier.children()
+    parameters = fields[1] if len(fields) > 1 else None
+    return content_ciphers.read(fields[0].whole, parameters)
+
+
+def read_authentication(data: Buffer, trailing_fields: Sequence[tuple[int, int, int, int, int]]) -> tuple[bytes, bytes]:
     """The tag, and the attributes that it protects, as they are protected (RFC 5083 section 2.2)."""
-    bound = b""
-    if rest and rest[0][0] == 0xA1:
-        attributes = rest.pop(0)
-        bound = der.write(der.SET, recipients.read_small(data, attributes[4], attributes[3]).body)
-    if not rest or rest[0][0] & ~ber_walk.CONSTRUCTED != der.OCTET_STRING:
+    fields = [recipients.Field(*field) for field in trailing_fields[:2]]  # the optional authAttrs, and the mac
+
+    aad = b""
+    if fields and fields[0].tag == 0xA1:
+        auth_attrs = fields.pop(0)
+        attributes = recipients.read_small(data, auth_attrs.start, auth_attrs.end)
+        aad = der.write(der.SET, attributes.body)  # they are authenticated with the tag of a SET
+
+    if not fields or fields[0].tag & ~ber_walk.CONSTRUCTED != der.OCTET_STRING:
         raise DataDamaged("the message has no authentication tag")
-    return b"".join(bytes(piece) for piece in ber_walk.read_octets(data, rest[0][:4])), bound
+    auth_tag = b"".join(bytes(piece) for piece in ber_walk.read_octets(data, fields[0].element))
+    return auth_tag, aad

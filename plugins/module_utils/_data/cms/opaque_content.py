@@ -10,9 +10,9 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
@@ -22,9 +22,9 @@ _MOST = 128 << 20
 
 
 @contextmanager
-def unwrapped(wanted: bool) -> Iterator[None]:
+def unwrapped(enabled: bool) -> Iterator[None]:
     """Within it, opaque signatures in what was decrypted give way to what was signed, when that is wanted."""
-    token = _UNWRAPPED.set(wanted)
+    token = _UNWRAPPED.set(enabled)
     try:
         yield
     finally:
@@ -36,7 +36,7 @@ def are_unwrapped() -> bool:
     return _UNWRAPPED.get()
 
 
-def content_of(message: Any, kind: bytes) -> bytes | None:
+def content_of(message: Buffer, message_type: bytes) -> bytes | None:
     """The content, as a message again where it is one; None when it is elsewhere.
 
     Args:
@@ -49,36 +49,54 @@ def content_of(message: Any, kind: bytes) -> bytes | None:
     encapsulated = _read_content(message)
     if encapsulated is None:
         return None
-    inner, content = encapsulated
-    if kind == messages.COMPRESSED_DATA:
+
+    content_type, content = encapsulated
+    if message_type == messages.COMPRESSED_DATA:
         content = _decompress(content)
-    return messages.wrap(content, inner)
+    return messages.wrap(content, content_type)
 
 
-def _read_content(message: Any) -> tuple[bytes, bytes] | None:
+def find_fields(message: Buffer) -> tuple[int, int]:
+    """Return the offsets between which the fields of a SignedData or CompressedData message are stored.
+
+    Raises:
+        IndexError: The ContentInfo has no content.
+    """
+    _tag, start, stop, _end = ber_walk.read_element(message, 0, len(message))
+    content_info_fields = list(ber_walk.walk_children(message, start, stop))
+    _tag, start, stop, _end = content_info_fields[1]  # the explicit tag around the content
+    _tag, start, stop, _end = ber_walk.read_element(message, start, stop)
+    return start, stop
+
+
+def _read_content(message: Buffer) -> tuple[bytes, bytes] | None:
     """The type of the content, and the content: those of the last SEQUENCE in either message."""
-    dummy, start, stop, dummy = ber_walk.read_element(message, 0, len(message))
-    explicit = list(ber_walk.walk_children(message, start, stop))[1]
-    inside = ber_walk.read_element(message, explicit[1], explicit[2])
+    start, stop = find_fields(message)
     try:
-        content_info = [
-            child for child in ber_walk.walk_children(message, inside[1], inside[2]) if child[0] == der.SEQUENCE
-        ][-1]
-        kind, content = list(ber_walk.walk_children(message, content_info[1], content_info[2]))[:2]
-        octets = ber_walk.read_octets(message, ber_walk.read_element(message, content[1], content[2]))
-        return bytes(message[kind[1] - 2 : kind[2]]), b"".join(octets)
+        # In both SignedData and CompressedData, the EncapsulatedContentInfo is the last field with the tag SEQUENCE.
+        sequences = [field for field in ber_walk.walk_children(message, start, stop) if field[0] == der.SEQUENCE]
+        _tag, start, stop, _end = sequences[-1]
+        type_field, content_field = list(ber_walk.walk_children(message, start, stop))[:2]
+
+        _tag, start, stop, _end = content_field
+        octet_string = ber_walk.read_element(message, start, stop)
+        pieces = ber_walk.read_octets(message, octet_string)
+
+        _tag, start, stop, _end = type_field
+        content_type = bytes(message[start - 2 : stop])  # with its tag and length
+        return content_type, b"".join(pieces)
     except (IndexError, ValueError, FormatError):
         return None
 
 
-def _decompress(content: bytes) -> bytes:
-    work = zlib.decompressobj()
+def _decompress(compressed: bytes) -> bytes:
+    decompressor = zlib.decompressobj()
     try:
-        result = work.decompress(content, _MOST)
+        content = decompressor.decompress(compressed, _MOST)
     except zlib.error as error:
         raise DataDamaged("the compressed content of the message is truncated or altered") from error
-    if work.unconsumed_tail:
+    if decompressor.unconsumed_tail:
         raise DataTooLarge("the compressed content of the message exceeds the size limit")
-    if not work.eof:
+    if not decompressor.eof:
         raise DataDamaged("the compressed content of the message is truncated")
-    return result
+    return content

@@ -15,7 +15,8 @@ import hmac
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, recipients
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, opaque_content, recipients
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataError,
     FormatError,
@@ -37,81 +38,83 @@ _NOT_FITTING = "the signature does not verify"
 _NOT_CHECKED = "the signature was not checked"
 
 
-def name_signers(message: Any, content: bytes) -> list[str]:
+def name_signers(message: Buffer, content: bytes) -> list[str]:
     """The signers of a message with this content, as people read them."""
     try:
-        dummy, start, stop, dummy = ber_walk.read_element(message, 0, len(message))
-        explicit = list(ber_walk.walk_children(message, start, stop))[1]
-        inside = ber_walk.read_element(message, explicit[1], explicit[2])
-        parts = list(recipients.walk_with_starts(message, inside[1], inside[2]))
-        certificates = [
-            bytes(message[child[4] : child[3]])
-            for part in parts
-            if part[0] == 0xA0
-            for child in _walk_with_starts(message, part)
-        ]
-        infos = [
-            recipients.as_der(bytes(message[child[4] : child[3]])) for child in _walk_with_starts(message, parts[-1])
-        ]
-        return [_name_signer(info, certificates, content) for info in infos]
+        start, stop = opaque_content.find_fields(message)
+        fields = list(recipients.walk_with_starts(message, start, stop))
+
+        certificates: list[bytes] = []
+        for field in fields:
+            if field.tag == 0xA0:  # certificates
+                certificates.extend(_walk_with_starts(message, field))
+
+        signer_infos = [recipients.as_der(encoded) for encoded in _walk_with_starts(message, fields[-1])]
+        return [_name_signer(signer_info, certificates, content) for signer_info in signer_infos]
     except (DataError, FormatError, IndexError, ValueError):
         return [f"somebody whose signature cannot be read ({_NOT_CHECKED})"]
 
 
-def _walk_with_starts(message: Any, part: tuple[int, ...]) -> Iterator[tuple[int, ...]]:
-    place = part[1]
-    for child in ber_walk.walk_children(message, part[1], part[2]):
-        yield (*child, place)
-        place = child[3]
+def _walk_with_starts(message: Buffer, field: recipients.Field) -> Iterator[bytes]:
+    offset = field.content_start
+    for _tag, _start, _stop, end in ber_walk.walk_children(message, field.content_start, field.content_stop):
+        yield bytes(message[offset:end])
+        offset = end
 
 
-def _name_signer(info: der.Element, certificates: list[bytes], content: bytes) -> str:
-    fields = info.children()
+def _name_signer(signer_info: der.Element, certificates: list[bytes], content: bytes) -> str:
+    fields = signer_info.children()
     for encoded in certificates:
         try:
             certificate = x509.load_der_x509_certificate(encoded)
         except ValueError:
             continue
-        if _is_named(fields[1], certificate):
-            problem = _find_problem(fields, certificate.public_key(), content)
-            return certificate.subject.rfc4514_string() + (f" ({problem})" if problem else "")
+        if not _is_named(fields[1], certificate):
+            continue
+
+        problem = _find_problem(fields, certificate.public_key(), content)
+        subject = certificate.subject.rfc4514_string()
+        if problem:
+            return f"{subject} ({problem})"
+        return subject
     return f"somebody whose certificate is not in the message ({_NOT_CHECKED})"
 
 
-def _is_named(named: der.Element, certificate: Any) -> bool:
-    if named.tag == der.SEQUENCE:
-        issuer, serial = named.children()
+def _is_named(signer_id: der.Element, certificate: x509.Certificate) -> bool:
+    if signer_id.tag == der.SEQUENCE:
+        issuer, serial = signer_id.children()
         return bool(serial.integer() == certificate.serial_number and issuer.whole == certificate.issuer.public_bytes())
+
     try:
         extension = certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier)
     except x509.ExtensionNotFound:
         return False
-    return bool(extension.value.digest == named.body)
+    return bool(extension.value.digest == signer_id.body)
 
 
-def _find_problem(fields: list[der.Element], public_key: Any, content: bytes) -> str:
+def _find_problem(signer_fields: list[der.Element], public_key: Any, content: bytes) -> str:
     """What is wrong with a signature; empty when it fits."""
-    name = recipients.read_hash(fields[2])
-    signed = content
-    rest = fields[3:]
-    if rest[0].tag == 0xA0:
-        attributes = {attribute.children()[0].whole: attribute.children()[1] for attribute in rest[0].children()}
-        digest = attributes[_MESSAGE_DIGEST].children()[0].body
-        if not hmac.compare_digest(digest, hashlib.new(name, content).digest()):
+    hash_name = recipients.read_hash(signer_fields[2])
+    remaining_fields = signer_fields[3:]
+    signed_bytes = content
+    if remaining_fields[0].tag == 0xA0:  # signedAttrs
+        signed_attributes = remaining_fields.pop(0)
+        digest = _read_message_digest(signed_attributes)
+        if not hmac.compare_digest(digest, hashlib.new(hash_name, content).digest()):
             return _NOT_FITTING
-        signed = der.write(der.SET, rest[0].body)
-        rest = rest[1:]
-    method = rest[0].children()
-    signature = rest[1].body
-    algorithm = getattr(hashes, name.upper())()
+        signed_bytes = der.write(der.SET, signed_attributes.body)
+
+    algorithm_fields = remaining_fields[0].children()
+    signature = remaining_fields[1].body
+    hash_algorithm = getattr(hashes, hash_name.upper())()
     try:
         if isinstance(public_key, rsa.RSAPublicKey):
-            scheme: Any = padding.PKCS1v15()
-            if method[0].whole == _PSS:
-                scheme = padding.PSS(padding.MGF1(algorithm), _read_salt_size(method[1]))
-            public_key.verify(signature, signed, scheme, algorithm)
+            rsa_padding: Any = padding.PKCS1v15()
+            if algorithm_fields[0].whole == _PSS:
+                rsa_padding = padding.PSS(padding.MGF1(hash_algorithm), _read_salt_size(algorithm_fields[1]))
+            public_key.verify(signature, signed_bytes, rsa_padding, hash_algorithm)
         elif isinstance(public_key, ec.EllipticCurvePublicKey):
-            public_key.verify(signature, signed, ec.ECDSA(algorithm))
+            public_key.verify(signature, signed_bytes, ec.ECDSA(hash_algorithm))
         else:
             return _NOT_CHECKED
     except InvalidSignature:
@@ -121,7 +124,18 @@ def _find_problem(fields: list[der.Element], public_key: Any, content: bytes) ->
     return ""
 
 
+def _read_message_digest(signed_attributes: der.Element) -> bytes:
+    """Return the value of the message-digest attribute among a signer's signed attributes."""
+    values_by_type = {}
+    for attribute in signed_attributes.children():
+        fields = attribute.children()
+        values_by_type[fields[0].whole] = fields[1]
+    return values_by_type[_MESSAGE_DIGEST].children()[0].body
+
+
 def _read_salt_size(parameters: der.Element) -> int:
     """Of RSASSA-PSS (RFC 4055 section 3.1): 20 unless it says otherwise."""
     sizes = [field.children()[0].integer() for field in parameters.children() if field.tag == 0xA2]
-    return sizes[0] if sizes else 20
+    if not sizes:
+        return 20
+    return sizes[0]

@@ -49,6 +49,8 @@ _ENCRYPTED = (
 )
 #: What must be read of an image to recognise it.
 LONGEST_BEGIN = partition_table.LONGEST_BEGIN
+_EXT4_MAGIC = b"\x53\xef"
+_EXT4_MAGIC_OFFSET = 0x438
 
 
 @dataclass(frozen=True)
@@ -67,19 +69,19 @@ class Found:
     problem: DataError | None = None
 
 
-def is_image(begin: bytes) -> bool:
+def is_image(first_bytes: bytes) -> bool:
     """Whether a file or device that begins so claims to be a volume of Windows, or an image of a disk."""
     return (
-        is_ntfs(begin)
-        or any(begin.startswith(mark, place) for place, mark, dummy, dummy_command in _FORMATS)
-        or any(begin.startswith(mark, place) for place, mark, dummy in _ENCRYPTED)
-        or partition_table.is_disk(begin)
+        is_ntfs(first_bytes)
+        or any(first_bytes.startswith(magic, offset) for offset, magic, _description, _command in _FORMATS)
+        or any(first_bytes.startswith(magic, offset) for offset, magic, _advice in _ENCRYPTED)
+        or partition_table.is_disk(first_bytes)
     )
 
 
-def is_ntfs(begin: bytes) -> bool:
+def is_ntfs(boot_sector: bytes) -> bool:
     """Whether a volume that begins so claims to be one of NTFS."""
-    return begin[3:11] == b"NTFS    "
+    return boot_sector[3:11] == b"NTFS    "
 
 
 def find_volumes(descriptor: int, path: str) -> list[Found]:
@@ -95,18 +97,23 @@ def find_volumes(descriptor: int, path: str) -> list[Found]:
     """
     size = _size_of(descriptor)
     read = functools.partial(_read, descriptor, size)
-    begin = read(0, LONGEST_BEGIN)
-    if is_ntfs(begin):
+    first_bytes = read(0, LONGEST_BEGIN)
+    if is_ntfs(first_bytes):
         return [Found("", 0, size)]
-    _refuse_format(begin, path)
-    _refuse_encrypted(begin)
-    if not partition_table.is_disk(begin):
-        # A volume's last sector is a copy of its first.
-        if any(is_ntfs(read(size - sector, 512)) for sector in (512, 4096)):
+
+    _refuse_format(first_bytes, path)
+    _refuse_encrypted(first_bytes)
+    if not partition_table.is_disk(first_bytes):
+        if _has_backup_boot_sector(read, size):
             return [Found("", 0, size)]
         raise FormatError("it is neither an NTFS volume nor a partitioned disk")
+
     partitions = partition_table.find_partitions(read, size)
-    volumes = [found for partition in partitions if (found := _look_at(read, size, partition))]
+    volumes = []
+    for partition in partitions:
+        volume = _look_at(read, size, partition)
+        if volume is not None:
+            volumes.append(volume)
     if not volumes:
         raise FormatError(f"none of the disk's {len(partitions)} partitions is an NTFS volume")
     return volumes
@@ -126,20 +133,27 @@ def require_no_windows(descriptor: int, path: str) -> None:
     raise DataUnsupported("it is an image of a Windows disk or volume: give it as a separate source")
 
 
+def _has_backup_boot_sector(read: partition_table.Read, volume_end: int) -> bool:
+    """Return whether a volume's last sector, of 512 or 4096 bytes, is the copy of an NTFS boot sector."""
+    return any(is_ntfs(read(volume_end - sector_size, 512)) for sector_size in (512, 4096))
+
+
 def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -> Found | None:
     """The partition as a volume, or as what stays encrypted; None: it has another file system."""
     name = f"partition-{partition.number}"
     start = partition.start
     size = max(0, min(partition.size, disk_size - start))
-    begin = read(start, 512)
-    if is_ntfs(begin) or any(is_ntfs(read(start + partition.size - sector, 512)) for sector in (512, 4096)):
+    boot_sector = read(start, 512)
+    if is_ntfs(boot_sector) or _has_backup_boot_sector(read, start + partition.size):
         return Found(name, start, size)
+
     try:
-        _refuse_encrypted(begin)
-        if not begin:
+        _refuse_encrypted(boot_sector)
+        if not boot_sector:
             raise DataDamaged(f"the image ends at byte {disk_size}, before this partition begins")
-        # Linux has given its own partitions this type, too; ext4 leaves the first sector empty.
-        if partition.holds == partition_table.VOLUME and not any(begin) and read(start + 0x438, 2) != b"\x53\xef":
+        # Linux has also used the Windows partition type, and ext4 leaves the first sector empty.
+        is_blank_volume = partition.holds == partition_table.VOLUME and not any(boot_sector)
+        if is_blank_volume and read(start + _EXT4_MAGIC_OFFSET, 2) != _EXT4_MAGIC:
             raise DataDamaged(
                 "it is marked as a Windows volume, but its boot sector and the backup boot sector are empty"
             )
@@ -152,19 +166,19 @@ def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -
     return None
 
 
-def _refuse_format(begin: bytes, path: str) -> None:
-    for place, mark, name, command in _FORMATS:
-        if begin.startswith(mark, place):
+def _refuse_format(first_bytes: bytes, path: str) -> None:
+    for offset, magic, description, command in _FORMATS:
+        if first_bytes.startswith(magic, offset):
             # Behind the whole name: it must not be that of another file, least of all the image's own.
             advice = command.format(image=shlex.quote(path), raw=shlex.quote(f"{path}.raw"))
             raise DataUnsupported(
-                f"it is {name}, not a raw image; convert it and use the result as the source: {advice}"
+                f"it is {description}, not a raw image; convert it and use the result as the source: {advice}"
             )
 
 
-def _refuse_encrypted(begin: bytes) -> None:
-    for place, mark, advice in _ENCRYPTED:
-        if begin.startswith(mark, place):
+def _refuse_encrypted(first_bytes: bytes) -> None:
+    for offset, magic, advice in _ENCRYPTED:
+        if first_bytes.startswith(magic, offset):
             raise DataUnsupported(f"it is {advice} and use the result as the source")
 
 
@@ -176,11 +190,11 @@ def _size_of(descriptor: int) -> int:
     return os.lseek(descriptor, 0, os.SEEK_END)
 
 
-def _read(descriptor: int, disk_size: int, place: int, size: int) -> bytes:
+def _read(descriptor: int, disk_size: int, offset: int, size: int) -> bytes:
     """Bytes of the image, as far as it has them."""
-    if not 0 <= place < disk_size:
+    if not 0 <= offset < disk_size:
         return b""
     try:
-        return os.pread(descriptor, size, place)
+        return os.pread(descriptor, size, offset)
     except OSError as error:
-        raise FormatError(f"the disk cannot be read at byte {place}") from error
+        raise FormatError(f"the disk cannot be read at byte {offset}") from error

@@ -33,7 +33,7 @@ _AES_START = (0x5816657BE9161312, 0x1989ADBE44918961)
 _DES_START = (0x169119629891AD13,)
 
 
-def decrypt(file_key: FileKey, data: bytes, place: int) -> bytearray:
+def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray:
     """The content of whole sectors.
 
     Args:
@@ -42,45 +42,63 @@ def decrypt(file_key: FileKey, data: bytes, place: int) -> bytearray:
         place: where in the file it begins, a multiple of 512, below 2^62.
     """
     if file_key.cipher == "AES-256":
-        chained = Cipher(algorithms.AES(file_key.key), modes.CBC(bytes(16))).decryptor().update(data)
-        return _begin_sectors_anew(chained, data, place, _AES_START)
+        decryptor = Cipher(algorithms.AES(file_key.key), modes.CBC(bytes(16))).decryptor()
+        chained = decryptor.update(ciphertext)
+        return _begin_sectors_anew(chained, ciphertext, file_offset, _AES_START)
+
     if file_key.cipher == "3DES":
-        chained = Cipher(old_ciphers.load_triple_des(file_key.key), modes.CBC(bytes(8))).decryptor().update(data)
+        decryptor = Cipher(old_ciphers.load_triple_des(file_key.key), modes.CBC(bytes(8))).decryptor()
+        chained = decryptor.update(ciphertext)
     else:
-        chained = _decrypt_desx(file_key.key, data)
-    return _begin_sectors_anew(chained, data, place, _DES_START)
+        chained = _decrypt_desx(file_key.key, ciphertext)
+    return _begin_sectors_anew(chained, ciphertext, file_offset, _DES_START)
 
 
-def _begin_sectors_anew(chained: bytes, data: bytes, place: int, start: tuple[int, ...]) -> bytearray:
+def _begin_sectors_anew(chained: bytes, ciphertext: bytes, file_offset: int, iv_bases: tuple[int, ...]) -> bytearray:
     """The content, from what comes of it when all of the data is one chain that begins with zeros."""
-    content = bytearray(chained)
-    size = 8 * len(start)
-    for number, first in enumerate(start):
-        numbers = array("Q", range(first + place, first + place + len(data), SECTOR))
+    plaintext = bytearray(chained)
+    block_size = 8 * len(iv_bases)
+    for word_index, iv_base in enumerate(iv_bases):
+        first_word = iv_base + file_offset
+        iv_words = array("Q", range(first_word, first_word + len(ciphertext), SECTOR))  # one per sector
         if sys.byteorder == "big":
-            numbers.byteswap()
-        vectors = numbers.tobytes()
-        for column in range(8):
-            at = 8 * number + column
-            before = b"\0" + data[SECTOR - size + at :: SECTOR][:-1]
-            content[at::SECTOR] = _mix(_mix(content[at::SECTOR], before), vectors[column::8])
-    return content
+            iv_words.byteswap()
+        iv_bytes = iv_words.tobytes()
+
+        for byte_index in range(8):
+            # Each of the following slices has one byte per sector.
+            position = 8 * word_index + byte_index
+            last_blocks = ciphertext[SECTOR - block_size + position :: SECTOR]
+            preceding_blocks = b"\0" + last_blocks[:-1]
+            unchained = _mix(plaintext[position::SECTOR], preceding_blocks)
+            plaintext[position::SECTOR] = _mix(unchained, iv_bytes[byte_index::8])
+    return plaintext
 
 
-def _decrypt_desx(key: bytes, data: bytes) -> bytes:
-    des, outer, inner = _expand(key)
-    transform = Cipher(old_ciphers.load_triple_des(des * 3), modes.ECB()).encryptor()  # noqa: S305  # chained here
-    opened = transform.update(_mix(data, outer * (len(data) // 8)))
-    return _mix(_mix(opened, inner * (len(data) // 8)), bytes(8) + data[:-8])
+def _decrypt_desx(key: bytes, ciphertext: bytes) -> bytes:
+    des_key, outer_whitening, inner_whitening = _expand(key)
+    block_count = len(ciphertext) // 8
+    # 3DES with three equal keys is single DES. The blocks are chained below.
+    des = Cipher(old_ciphers.load_triple_des(des_key * 3), modes.ECB()).encryptor()  # noqa: S305
+
+    blocks = _mix(ciphertext, outer_whitening * block_count)
+    blocks = des.update(blocks)
+    blocks = _mix(blocks, inner_whitening * block_count)
+    preceding_blocks = bytes(8) + ciphertext[:-8]
+    return _mix(blocks, preceding_blocks)
 
 
 def _mix(left: bytes | bytearray, right: bytes) -> bytes:
     """The exclusive or of two that are equally long."""
-    return (int.from_bytes(left, "little") ^ int.from_bytes(right, "little")).to_bytes(len(left), "little")
+    result = int.from_bytes(left, "little") ^ int.from_bytes(right, "little")
+    return result.to_bytes(len(left), "little")
 
 
 def _expand(key: bytes) -> tuple[bytes, bytes, bytes]:
     """The DES key and the outer and inner whitening that a DESX key stands for."""
-    words = struct.unpack("<4I", hashlib.md5(key + b"Dan Simon  \0", usedforsecurity=False).digest())
+    digest = hashlib.md5(key + b"Dan Simon  \0", usedforsecurity=False).digest()
+    first, second, third, fourth = struct.unpack("<4I", digest)
+    des_key = struct.pack("<II", first ^ second, third ^ fourth)
+
     whitenings = hashlib.md5(key + b"Scott Field\0", usedforsecurity=False).digest()
-    return struct.pack("<II", words[0] ^ words[1], words[2] ^ words[3]), whitenings[:8], whitenings[8:]
+    return des_key, whitenings[:8], whitenings[8:]

@@ -39,16 +39,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 _NAME = "$EFS"
 #: What the attribute's name begins with on the disk; its last letter may be where a block ends (``find_encrypted``).
 _TRACE = _NAME[:3].encode("utf-16-le")
+#: The limits for a path component and for a whole path, in bytes.
 _LONGEST_PART = 255
 _LONGEST_PATH = 3072
+#: How many names a report lists, and how many characters of each.
 _MOST_NAMED = 5
 _LONGEST_NAME = 200
-#: Bytes of holes in all files, beyond which an image must be crafted: and for each byte of it.
-_MOST_HOLES, _HOLES_EACH = 1 << 34, 16
+#: An image is considered crafted if the holes in all its files exceed this base plus this multiple of its size.
+_MOST_HOLES = 1 << 34
+_HOLES_EACH = 16
 #: How often all files together may have the image's bytes: a few damaged ones that claim all of it hide no other.
 _MAPPED_EACH = 4
 _DRIVE = re.compile(r"[A-Za-z]:")
 _PARTITION = re.compile(r"partition-[0-9]+")
+#: The prefix of the collection's own hidden files.
 _OURS = ".keyops-"
 
 
@@ -99,41 +103,55 @@ class Unreadable:
 
 def find(volume: Volume) -> Iterator[list[EncryptedFile | Unreadable]]:
     """The encrypted files of the volume with their streams, in the order of its table."""
-    for number in volume.find_encrypted(_TRACE):
-        if streams := read(volume, number):
+    for record_number in volume.find_encrypted(_TRACE):
+        streams = read(volume, record_number)
+        if streams:
             yield streams
 
 
-def read(volume: Volume, number: int) -> list[EncryptedFile | Unreadable]:
+def read(volume: Volume, record_number: int) -> list[EncryptedFile | Unreadable]:
     """The streams of an encrypted file, its content first; none when the record is something else."""
-    paths: list[tuple[str, ...]] = []
+    first_path: tuple[str, ...] = ()
     try:
-        entry = volume.entry(number)
-        paths = sorted(volume.paths(entry)) or [("?", f"record-{number}")]
-        metadata = entry.find(LOGGED_STREAM, _NAME)
-        contents = sorted((item for item in entry.attributes if item.kind == DATA), key=lambda item: item.name)
-        # A folder has the attribute so that new files in it are encrypted.
-        if entry.folder or (metadata is None and not any(item.flags & ENCRYPTED for item in contents)):
+        entry = volume.entry(record_number)
+        paths = sorted(volume.paths(entry))
+        if not paths:
+            paths = [("?", f"record-{record_number}")]
+        first_path = paths[0]
+
+        if entry.folder:  # a directory has EFS metadata only so that new files in it are encrypted
             return []
+        metadata = entry.find(LOGGED_STREAM, _NAME)
+        data_attributes = [attribute for attribute in entry.attributes if attribute.kind == DATA]
+        data_attributes.sort(key=lambda attribute: attribute.name)
         if metadata is None:
-            raise DataDamaged("its EFS metadata is missing from the master file table")
-        if not contents or contents[0].name:
+            if any(attribute.flags & ENCRYPTED for attribute in data_attributes):
+                raise DataDamaged("its EFS metadata is missing from the master file table")
+            return []
+        if not data_attributes or data_attributes[0].name:  # the main stream has no name
             raise DataDamaged("its content is missing from the master file table")
-        holders = tuple(efs_metadata.read_holders(volume.read(metadata, efs_metadata.LONGEST)))
-        return [_read_stream(volume, entry, paths, holders, data) for data in contents]
+
+        encoded_metadata = volume.read(metadata, efs_metadata.LONGEST)
+        holders = tuple(efs_metadata.read_holders(encoded_metadata))
+        return [_read_stream(volume, entry, paths, holders, data) for data in data_attributes]
     except DataError as error:
-        return [Unreadable(number, paths[0] if paths else (), error)]
+        return [Unreadable(record_number, first_path, error)]
     except FormatError as error:
-        return [Unreadable(number, paths[0] if paths else (), DataDamaged(str(error)))]
+        return [Unreadable(record_number, first_path, DataDamaged(str(error)))]
 
 
 def _read_stream(
     volume: Volume, entry: Entry, paths: list[tuple[str, ...]], holders: tuple[Holder, ...], data: Attribute
 ) -> EncryptedFile | Unreadable:
-    named = [(*folders, f"{name}:{data.name}" if data.name else name) for *folders, name in paths]
-    file = EncryptedFile(entry.number, named[0], tuple(named[1:]), data, entry.modified(), holders)
+    stream_paths = paths
+    if data.name:
+        stream_paths = [(*directories, f"{name}:{data.name}") for *directories, name in paths]
+    file = EncryptedFile(entry.number, stream_paths[0], tuple(stream_paths[1:]), data, entry.modified(), holders)
+
     problem = _find_problem(volume, file)
-    return Unreadable(file.number, file.path, problem) if problem else file
+    if problem is not None:
+        return Unreadable(file.number, file.path, problem)
+    return file
 
 
 def _find_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
@@ -163,17 +181,25 @@ class Room:
     def problem(self, volume: Volume, file: EncryptedFile) -> str:
         """Why the next file, which is in this volume, may not be written; empty when it may."""
         try:
-            volume.mapped(file.data)
+            volume.mapped(file.data)  # raises FormatError if the data runs are larger than the image
             extents = list(volume.extents(file.data))
         except FormatError as error:
             return str(error)
-        holes = sum(length for place, length in extents if place is None)
-        mapped = sum(length for place, length in extents if place is not None)
-        if mapped > self._mapped:
+
+        hole_bytes = 0
+        stored_bytes = 0
+        for volume_offset, length in extents:
+            if volume_offset is None:
+                hole_bytes += length
+            else:
+                stored_bytes += length
+        if stored_bytes > self._mapped:
             return "according to the master file table, it overlaps other files"
-        if holes > self._holes:
+        if hole_bytes > self._holes:
             return "it has too many sparse ranges; the volume may be crafted"
-        self._mapped, self._holes = self._mapped - mapped, self._holes - holes
+
+        self._mapped -= stored_bytes
+        self._holes -= hole_bytes
         return ""
 
 
@@ -192,46 +218,78 @@ class Wanted:
         """Whether it is wanted; with a file, its further streams are."""
         if not self._all:
             return True
-        paths = [file.path, *(file.others if isinstance(file, EncryptedFile) else ())]
-        paths += [(*folders, name.partition(":")[0]) for *folders, name in paths if ":" in name]
-        paths += [(partition, *path) for path in paths if partition]
-        folded = [tuple(part.casefold() for part in path) for path in paths]
-        hits = {wanted for wanted in self._all for path in folded if path[: len(wanted)] == wanted}
-        self._missing = {name: parts for name, parts in self._missing.items() if parts not in hits}
-        return bool(hits)
+
+        matches = set()
+        for path in _list_selecting_paths(file, partition):
+            folded = tuple(component.casefold() for component in path)
+            for requested in self._all:
+                if folded[: len(requested)] == requested:
+                    matches.add(requested)
+
+        self._missing = {name: path for name, path in self._missing.items() if path not in matches}
+        return bool(matches)
 
     def has_partition(self, partition: str) -> bool:
         """Whether something in this partition may be wanted."""
-        self._missing = {name: parts for name, parts in self._missing.items() if parts != (partition,)}
-        return not self._all or any(parts[:1] == (partition,) or not _is_partition(parts) for parts in self._all)
+        self._missing = {name: path for name, path in self._missing.items() if path != (partition,)}
+        if not self._all:
+            return True
+        return any(path[:1] == (partition,) or not _is_partition(path) for path in self._all)
 
     def missing(self) -> list[str]:
         """The names that no file had."""
         return list(self._missing)
 
 
-def _is_partition(parts: tuple[str, ...]) -> bool:
-    return bool(parts) and _PARTITION.fullmatch(parts[0]) is not None
+def _list_selecting_paths(file: EncryptedFile | Unreadable, partition: str) -> list[tuple[str, ...]]:
+    """Return each path of an EFS file with and without the stream name, and with and without the partition."""
+    own_paths = [file.path]
+    if isinstance(file, EncryptedFile):
+        own_paths.extend(file.others)
+
+    paths = list(own_paths)
+    for *directories, name in own_paths:
+        if ":" in name:
+            file_name, _colon, _stream_name = name.partition(":")
+            paths.append((*directories, file_name))
+
+    if partition:
+        paths += [(partition, *path) for path in paths]
+    return paths
 
 
-def _split_path(name: str) -> tuple[str, ...]:
+def _is_partition(path: tuple[str, ...]) -> bool:
+    return bool(path) and _PARTITION.fullmatch(path[0]) is not None
+
+
+def _split_path(path: str) -> tuple[str, ...]:
     """A path as people write it, with slashes or backslashes, with a drive or without."""
-    parts = [part for part in name.replace("\\", "/").split("/") if part]
-    return tuple(part.casefold() for part in (parts[1:] if parts and _DRIVE.fullmatch(parts[0]) else parts))
+    components = [component for component in path.replace("\\", "/").split("/") if component]
+    if components and _DRIVE.fullmatch(components[0]):
+        del components[0]
+    return tuple(component.casefold() for component in components)
 
 
 def choose_relative_path(file: EncryptedFile) -> str:
     """Where it goes below the destination."""
-    return "/".join(part if _is_safe(part) else f"record-{file.number}" for part in file.path)
+    components = []
+    for component in file.path:
+        if _is_safe(component):
+            components.append(component)
+        else:
+            components.append(f"record-{file.number}")
+    return "/".join(components)
 
 
-def _is_safe(part: str) -> bool:
-    if part in ("", ".", "..") or "/" in part or "\0" in part or part.startswith(_OURS):
+def _is_safe(component: str) -> bool:
+    if component in ("", ".", "..") or "/" in component or "\0" in component or component.startswith(_OURS):
         return False
-    return len(part.encode("utf-8", "surrogatepass")) <= _LONGEST_PART
+    return len(component.encode("utf-8", "surrogatepass")) <= _LONGEST_PART
 
 
 def in_short(names: Sequence[str]) -> str:
     """Some of the names, as people read them; a crafted volume may have very many long ones."""
-    more = f" and {len(names) - _MOST_NAMED} more" if len(names) > _MOST_NAMED else ""
-    return ", ".join(name[:_LONGEST_NAME] for name in names[:_MOST_NAMED]) + more
+    summary = ", ".join(name[:_LONGEST_NAME] for name in names[:_MOST_NAMED])
+    if len(names) > _MOST_NAMED:
+        summary += f" and {len(names) - _MOST_NAMED} more"
+    return summary

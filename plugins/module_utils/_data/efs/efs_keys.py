@@ -35,23 +35,34 @@ def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
         NoKeyForData: none of the keys is for it; with who can open it.
         DataNotOpened, DataUnsupported: one is, and what comes out is no key that can be used.
     """
-    fitting = [(key.serves(holder.key), holder, key) for holder in file.holders for key in keys]
-    candidates = [entry[1:] for answer in (True, None) for entry in fitting if entry[0] is answer]
-    problem: DataError | None = None
-    refusal: DataUnsupported | None = None
+    named = []
+    without_certificates = []
+    for holder in file.holders:
+        for key in keys:
+            is_recipient = key.serves(holder.key)
+            if is_recipient is None:
+                without_certificates.append((holder, key))
+            elif is_recipient:
+                named.append((holder, key))
+    candidates = named + without_certificates
+
+    first_failure: DataError | None = None
+    host_refusal: DataUnsupported | None = None
     for holder, key in candidates[:_MOST_TRIED]:
         try:
             blob = key.open(holder.key, 0)
-        except DataUnsupported as error:  # the host's refusal, which says nothing about the key
-            refusal = error
+        except DataUnsupported as error:  # the host refuses the operation, so the key may still be the right one
+            host_refusal = error
             continue
         try:
             return Opened(key, holder, efs_metadata.open_blob(blob))
         except DataError as error:
-            problem = problem or error
-    if refusal is not None:
-        raise refusal
-    if problem is not None and any(answer for answer, dummy, dummy_key in fitting):
-        raise problem
+            if first_failure is None:
+                first_failure = error
+
+    if host_refusal is not None:
+        raise host_refusal
+    if first_failure is not None and named:
+        raise first_failure
     names = in_short([str(holder) for holder in file.holders]) or "no recipient with a readable entry"
     raise NoKeyForData(f"none of the keys decrypts it; it is encrypted to {names}")

@@ -32,6 +32,7 @@ AGENT = "data recovery agent"
 _HEADER = 84
 _NEWEST_VERSION = 3
 _MOST_ENTRIES = 1000
+#: The type of the public key information that identifies a certificate by its thumbprint.
 _THUMBPRINT_KIND = 3
 _THUMBPRINT_SIZE = 20
 #: CryptoAPI's number: name, bytes of the key.
@@ -67,21 +68,24 @@ class FileKey:
     key: bytes = field(repr=False)
 
 
-def read_holders(content: bytes) -> list[Holder]:
+def read_holders(metadata: bytes) -> list[Holder]:
     """Who can open the file, users first.
 
     Raises:
         DataDamaged: the attribute cannot be read.
         DataUnsupported: it has a newer form.
     """
-    version, users, agents = _unpack("<I", content, 8)[0], *_unpack("<II", content, 64)
+    (version,) = _unpack("<I", metadata, 8)
+    users_offset, agents_offset = _unpack("<II", metadata, 64)
     if version > _NEWEST_VERSION:
         raise DataUnsupported(f"its EFS metadata has the unsupported version {version}, as used with EC keys{_NEXT}")
-    entries: list[Holder] = []
-    for role, place in ((USER, users), (AGENT, agents)):
-        if place:
-            entries += _list(content, place, role)
-    return entries
+
+    holders: list[Holder] = []
+    if users_offset:
+        holders += _list(metadata, users_offset, USER)
+    if agents_offset:
+        holders += _list(metadata, agents_offset, AGENT)
+    return holders
 
 
 def open_blob(blob: bytes) -> FileKey:
@@ -91,57 +95,70 @@ def open_blob(blob: bytes) -> FileKey:
         DataNotOpened: it is no such thing: another key, or altered.
         DataUnsupported: a cipher that nothing here decrypts.
     """
-    if len(blob) >= 16:
-        size, cipher = struct.unpack_from("<I4xI", blob)
-        name, wanted = _CIPHERS.get(cipher, ("", 0))
-        if name and size == wanted and len(blob) >= 16 + size:
-            return FileKey(name, blob[16 : 16 + size])
-        if cipher in _OTHER_CIPHERS and len(blob) == 16 + size:
-            raise DataUnsupported(f"it is encrypted with {_OTHER_CIPHERS[cipher]}, which is unsupported{_NEXT}")
+    if len(blob) >= 16:  # the size of the fields before the key
+        key_size, algorithm_id = struct.unpack_from("<I4xI", blob)
+        if algorithm_id in _CIPHERS:
+            cipher_name, expected_size = _CIPHERS[algorithm_id]
+            if key_size == expected_size and len(blob) >= 16 + key_size:
+                return FileKey(cipher_name, blob[16 : 16 + key_size])
+        if algorithm_id in _OTHER_CIPHERS and len(blob) == 16 + key_size:
+            raise DataUnsupported(f"it is encrypted with {_OTHER_CIPHERS[algorithm_id]}, which is unsupported{_NEXT}")
     raise DataNotOpened("the key does not decrypt it, or it was altered")
 
 
-def _list(content: bytes, place: int, role: str) -> list[Holder]:
-    (count,) = _unpack("<I", content, place)
-    if place < _HEADER or count > _MOST_ENTRIES:
+def _list(metadata: bytes, offset: int, role: str) -> list[Holder]:
+    (count,) = _unpack("<I", metadata, offset)
+    if offset < _HEADER or count > _MOST_ENTRIES:
         raise DataDamaged("its EFS metadata is damaged")
-    entries = []
-    place = place + 4
-    for dummy in range(count):
-        (size,) = _unpack("<I", content, place)
-        if not 20 <= size <= len(content) - place:
+    offset += 4
+
+    holders = []
+    for _index in range(count):
+        (size,) = _unpack("<I", metadata, offset)
+        if not 20 <= size <= len(metadata) - offset:
             raise DataDamaged("its EFS metadata is damaged")
-        holder = _read_holder(content[place : place + size], role)
-        entries += [holder] if holder else []
-        place += size
-    return entries
+        holder = _read_holder(metadata[offset : offset + size], role)
+        if holder is not None:
+            holders.append(holder)
+        offset += size
+    return holders
 
 
 def _read_holder(entry: bytes, role: str) -> Holder | None:
-    credential, key_size, key_at = _unpack("<III", entry, 4)
-    kind, dummy, facts = _unpack("<III", entry, credential + 8)
-    if kind != _THUMBPRINT_KIND:
+    key_info_offset, key_size, key_offset = _unpack("<III", entry, 4)
+    key_info_type, _data_size, data_offset = _unpack("<III", entry, key_info_offset + 8)
+    if key_info_type != _THUMBPRINT_KIND:
         return None
-    facts += credential
-    thumbprint_at, thumbprint_size = _unpack("<II", entry, facts)
-    (name_at,) = _unpack("<I", entry, facts + 16)
-    thumbprint = entry[facts + thumbprint_at : facts + thumbprint_at + thumbprint_size]
-    encrypted = entry[key_at : key_at + key_size]
-    if len(thumbprint) != _THUMBPRINT_SIZE or len(encrypted) != key_size or not key_size:
+
+    # The certificate data holds the offsets of the thumbprint and the display name, relative to its own start.
+    data_start = key_info_offset + data_offset
+    thumbprint_offset, thumbprint_size = _unpack("<II", entry, data_start)
+    (name_offset,) = _unpack("<I", entry, data_start + 16)
+    thumbprint_start = data_start + thumbprint_offset
+    thumbprint = entry[thumbprint_start : thumbprint_start + thumbprint_size]
+    ciphertext = entry[key_offset : key_offset + key_size]
+    if len(thumbprint) != _THUMBPRINT_SIZE or len(ciphertext) != key_size or not key_size:
         return None
-    # CryptoAPI's order of bytes is the reverse of everybody else's.
-    key = EncryptedKey(RecipientId(thumbprint=thumbprint), RSA_PKCS1, encrypted[::-1])
-    return Holder(role, _read_text(entry[facts + name_at :]) if name_at else "", key)
+
+    # CryptoAPI stores RSA ciphertext in little-endian order, the reverse of PKCS#1.
+    encrypted_key = EncryptedKey(RecipientId(thumbprint=thumbprint), RSA_PKCS1, ciphertext[::-1])
+    name = ""
+    if name_offset:
+        name = _read_text(entry[data_start + name_offset :])
+    return Holder(role, name, encrypted_key)
 
 
-def _read_text(raw: bytes) -> str:
+def _read_text(encoded: bytes) -> str:
     """The UTF-16 text up to its end mark, as far as it can be shown."""
-    text = raw[:512].decode("utf-16-le", "replace").partition("\0")[0]
-    return "".join(letter if letter.isprintable() else "?" for letter in text)
+    text = encoded[:512].decode("utf-16-le", "replace").partition("\0")[0]
+    characters = []
+    for character in text:
+        characters.append(character if character.isprintable() else "?")
+    return "".join(characters)
 
 
-def _unpack(form: str, content: bytes, place: int) -> tuple[int, ...]:
+def _unpack(struct_format: str, data: bytes, offset: int) -> tuple[int, ...]:
     try:
-        return struct.unpack_from(form, content, place)
+        return struct.unpack_from(struct_format, data, offset)
     except struct.error as error:
         raise DataDamaged("its EFS metadata is damaged") from error

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from typing import cast
+from typing import Union, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.kept_plaintext import Origin
@@ -27,11 +27,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 _FORMAT = "keyops-efs-made/1"
 _FIELDS = {"path": str, "output": dict, "image": dict}
 
+#: The state of an output, and the state of its image. A file from a source directory has an ``Origin`` instead.
+_JournalEntry = tuple[FileState, Union[FileState, Origin]]
+
 
 class Made:
     """What earlier runs made of a volume, and what this one does; the processes of a run write to one file."""
 
-    def __init__(self, path: str | None = None, image: FileState | None = None, check_mode: bool = False) -> None:
+    def __init__(self, path: str | None = None, image_state: FileState | None = None, check_mode: bool = False) -> None:
         """
         Args:
             path: of the file; None when nothing is known and nothing is kept.
@@ -41,12 +44,13 @@ class Made:
         Raises:
             FileError: the state folder cannot be used.
         """
-        self._image: FileState = image or {}
+        self._image: FileState = image_state or {}
         self._descriptor = -1
-        self._known: dict[str, tuple[FileState, FileState | Origin]] = {}
+        self._known: dict[str, _JournalEntry] = {}
         if path is None:
             return
-        self._known.update(_read(path))
+
+        self._known.update(_read(path))  # the last entry for an output wins
         if not check_mode:
             self._descriptor = _to_append(path)
 
@@ -58,17 +62,24 @@ class Made:
 
     def is_ours(self, path: str, state: FileState) -> bool:
         """Whether the existing output was made here, and is as it was left."""
-        known = self._known.get(path)
-        return known is not None and known[0] == state
+        if path not in self._known:
+            return False
+        recorded_state, _source = self._known[path]
+        return recorded_state == state
 
     def read_origin(self, path: str) -> Origin:
         """What ``note`` recorded about an output; empty unless it is as it was left."""
-        state, recorded = self._known.get(path, (FileState(), Origin()))
-        origin = cast(Origin, recorded)  # only the notes of a volume contain the state of an image instead
+        if path not in self._known:
+            return {}
+        recorded_state, source = self._known[path]
+        origin = cast(Origin, source)  # only the journal of a volume contains the state of an image instead
+
         try:
-            return origin if origin and streamed_output.read_state_at(path) == state else {}
+            if origin and streamed_output.read_state_at(path) == recorded_state:
+                return origin
         except FileError:
-            return {}  # it is no longer a regular file; whoever writes there reports that
+            pass  # it is no longer a regular file, which the code that writes the output reports
+        return {}
 
     def is_right(self, path: str, state: FileState) -> bool:
         """Whether it was, and from the image as it is now."""
@@ -76,11 +87,14 @@ class Made:
 
     def is_of_another(self, path: str) -> bool:
         """Whether the output exists and was made from another state of the image."""
-        known = self._known.get(path)
-        if known is None or known[1] == self._image:
+        if path not in self._known:
             return False
+        recorded_state, image_state = self._known[path]
+        if image_state == self._image:
+            return False
+
         try:
-            return streamed_output.read_state_at(path) == known[0]
+            return streamed_output.read_state_at(path) == recorded_state
         except FileError:
             return False
 
@@ -97,13 +111,15 @@ class Made:
         Raises:
             FileError: the disk is full, or fails.
         """
-        recorded = origin or self._image
-        if self._descriptor < 0 or self._known.get(path) == (state, recorded):
+        source = origin or self._image
+        if self._descriptor < 0 or self._known.get(path) == (state, source):
             return
-        # It begins with the line end: one that was cut off is not the beginning of the next.
-        line = b"\n" + canonical.dumps({"format": _FORMAT, "path": path, "output": state, "image": recorded})
+
+        # The newline comes first, so that a truncated earlier entry cannot corrupt this one.
+        line = b"\n" + canonical.dumps({"format": _FORMAT, "path": path, "output": state, "image": source})
         try:
-            if os.write(self._descriptor, line) != len(line):
+            written = os.write(self._descriptor, line)
+            if written != len(line):
                 raise FileError("the disk is full; free some space and run again")
         except OSError as error:
             raise safe_directories.explain_error(error, "the state of the outputs") from error
@@ -112,23 +128,23 @@ class Made:
 def _to_append(path: str) -> int:
     parent, name = os.path.split(path)
     safe_files.make_private_folder(parent)
-    with safe_directories.opened(parent, to_write=True) as folder:
+    with safe_directories.opened(parent, to_write=True) as directory:
         flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
         try:
-            return os.open(name, flags, 0o600, dir_fd=folder)
+            return os.open(name, flags, 0o600, dir_fd=directory)
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
 
 
-def _read(path: str) -> Iterator[tuple[str, tuple[FileState, FileState | Origin]]]:
+def _read(path: str) -> Iterator[tuple[str, _JournalEntry]]:
     """Outputs with their state and the image's; of several lines the last counts."""
     try:
         with streamed_output.opened(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
             for line in file:
                 try:
-                    value = canonical.load_object(line.rstrip(b"\n"), _FORMAT, _FIELDS)
+                    entry = canonical.load_object(line.rstrip(b"\n"), _FORMAT, _FIELDS)
                 except FormatError:
                     continue
-                yield value["path"], (value["output"], value["image"])
+                yield entry["path"], (entry["output"], entry["image"])
     except FileMissing:
         return

@@ -118,94 +118,110 @@ def recover(
         FormatError: it is no NTFS volume, and no disk with any.
         FileError: it cannot be read.
     """
-    wanted = efs_files.Wanted(source.files)
-    looked_at: set[str] = set()
-    with contextlib.ExitStack() as opened:
-        made = opened.enter_context(contextlib.closing(efs_outputs.Made(notes, state, check_mode)))
+    selection = efs_files.Wanted(source.files)
+    handled_paths: set[str] = set()
+    with contextlib.ExitStack() as cleanup:
+        journal = efs_outputs.Made(notes, state, check_mode)
+        cleanup.callback(journal.close)
         descriptor = volume_image.open_image(source.src)
-        opened.callback(os.close, descriptor)
+        cleanup.callback(os.close, descriptor)
+
         volumes = disk_image.find_volumes(descriptor, source.src)
-        room = efs_files.Room(sum(found.size for found in volumes))
-        image = _Image(descriptor, source.dest, keys, made, wanted, room, check_mode)
-        for found in volumes:
-            for outcome in _recover_volume(image, found):
-                looked_at.add(outcome.place)
+        budget = efs_files.Room(sum(volume.size for volume in volumes))
+        image = _Image(descriptor, source.dest, keys, journal, selection, budget, check_mode)
+        for volume in volumes:
+            for outcome in _recover_volume(image, volume):
+                handled_paths.add(outcome.place)
                 yield outcome
-    yield from _list_earlier_outputs(made, looked_at, source.dest)
-    for name in wanted.missing():
+
+    yield from _list_earlier_outputs(journal, handled_paths, source.dest)
+    for name in selection.missing():
         detail = "there is no EFS file with this name, and no directory with this name that contains one"
         yield Outcome(Item(name, FAILED, NotEncrypted.__name__, detail))
 
 
-def _list_earlier_outputs(made: efs_outputs.Made, looked_at: set[str], dest: str) -> Iterator[Outcome]:
+def _list_earlier_outputs(journal: efs_outputs.Made, handled_paths: set[str], dest: str) -> Iterator[Outcome]:
     """What another state of the image gave, and this one does not."""
-    for path in made.of_another():
-        if path not in looked_at:
+    for path in journal.of_another():
+        if path not in handled_paths:
             detail = f"{_OF_ANOTHER} and was not decrypted in this run; move it away, or choose another directory"
             yield Outcome(Item(os.path.relpath(path, dest), FAILED, FileError.__name__, detail))
 
 
 def _recover_volume(image: _Image, found: Found) -> Iterator[Outcome]:
     """One volume. Of a disk, a volume that cannot be read stands in the way of no other."""
-    if found.name and not image.wanted.has_partition(found.name):
+    is_partition = bool(found.name)
+    if is_partition and not image.wanted.has_partition(found.name):
         return
+
     try:
         if found.problem:
             raise found.problem
         volume = ntfs_volume.Volume(image.descriptor, found.start, found.size)
     except (DataError, FormatError) as error:
-        if not found.name:
+        if not is_partition:
             raise
         yield Outcome(_describe_failure(found.name, error))
         return
-    count = process_pool.count_processes_for(image.keys)
+
+    process_count = process_pool.count_processes_for(image.keys)
     with contextlib.closing(efs_decryption.Writer(volume, image.made, image.check_mode)) as writer:
         recovery = _Recovery(image, volume, found.name, writer)
-        for outcomes in process_pool.work_in_order(recovery.files, recovery.batches(), count):
+        for outcomes in process_pool.work_in_order(recovery.files, recovery.batches(), process_count):
             yield from outcomes
 
 
 class _Recovery:
     """The work on the files of one volume, in a process that was forked after everything was opened."""
 
-    def __init__(self, image: _Image, volume: ntfs_volume.Volume, name: str, writer: efs_decryption.Writer) -> None:
+    def __init__(
+        self, image: _Image, volume: ntfs_volume.Volume, partition: str, writer: efs_decryption.Writer
+    ) -> None:
         self._image = image
         self._volume = volume
-        self._name = name
+        self._name = partition
         self._writer = writer
-        self._dest = os.path.join(image.dest, name) if name else image.dest
+        self._dest = image.dest
+        if partition:
+            self._dest = os.path.join(image.dest, partition)
 
     def batches(self) -> Iterator[list[_Task]]:
         """What is to be done, some files at a time."""
         batch: list[_Task] = []
-        taken: set[str] = set()
+        used_paths: set[str] = set()
         for streams in efs_files.find(self._volume):
             for index, file in enumerate(streams):
-                if not self._image.wanted.has(file, self._name):
-                    continue
-                place = ""
-                problem = ""
-                if isinstance(file, EncryptedFile):
-                    place = efs_files.choose_relative_path(file)
-                    problem = self._image.room.problem(self._volume, file)
-                    # A volume may be crafted, or have names that differ only in what was replaced.
-                    place += f".record-{file.number}" + f"-{index}" * bool(index) if place in taken else ""
-                    taken.add(place)
-                batch.append(_Task(file.number, index, place, problem))
+                if self._image.wanted.has(file, self._name):
+                    batch.append(self._plan_stream(file, index, used_paths))
             if len(batch) >= _BATCH:
                 yield batch
                 batch = []
         if batch:
             yield batch
 
+    def _plan_stream(self, file: EncryptedFile | Unreadable, index: int, used_paths: set[str]) -> _Task:
+        """Return the task for one data stream, add its output path to ``used_paths``, and charge its size."""
+        if not isinstance(file, EncryptedFile):
+            return _Task(file.number, index, "", "")
+
+        relative_path = efs_files.choose_relative_path(file)
+        problem = self._image.room.problem(self._volume, file)
+        # Paths can collide if the volume is crafted, or if they differ only in components that were replaced.
+        if relative_path in used_paths:
+            relative_path += f".record-{file.number}"
+            if index:
+                relative_path += f"-{index}"
+        used_paths.add(relative_path)
+        return _Task(file.number, index, relative_path, problem)
+
     def files(self, batch: list[_Task]) -> list[Outcome]:
         """Decrypt some files."""
-        number = -1
+        record_number = -1
         streams = []
         outcomes = []
         for task in batch:
-            if task.number != number:
-                number = task.number
+            if task.number != record_number:
+                record_number = task.number
                 streams = efs_files.read(self._volume, task.number)
             if task.index >= len(streams):
                 raise FileError("the volume changed while it was read; stop what writes to it and run again")
@@ -215,29 +231,44 @@ class _Recovery:
     def _decrypt_file(self, file: EncryptedFile | Unreadable, task: _Task) -> Outcome:
         """One file; what stands in the way becomes its reason."""
         path = os.path.join(self._dest, task.place)
-        name = f"{self._name}/" * bool(self._name) + file.name
+        name = file.name
+        if self._name:
+            name = f"{self._name}/{name}"
+
+        file_key = None
+        key_ids: tuple[str, ...] = ()
         try:
             if isinstance(file, Unreadable):
                 raise file.error
             if task.problem:
                 raise DataDamaged(task.problem)
-            opened = efs_keys.open_key(file, self._image.keys) if file.data.size and file.is_encrypted else None
-            changed = self._writer.write(file, path, opened.file_key if opened else None)
+            if file.data.size and file.is_encrypted:
+                decrypted = efs_keys.open_key(file, self._image.keys)
+                file_key = decrypted.file_key
+                key_ids = (decrypted.by.key_id,)
+            changed = self._writer.write(file, path, file_key)
         except KeyopsError as error:
-            return Outcome(
-                _describe_failure(name, error, _OF_ANOTHER if self._image.made.is_of_another(path) else ""), place=path
-            )
-        status = DECRYPTED if file.is_encrypted or not file.data.size else KEPT
-        key_ids = (opened.by.key_id,) if opened else ()
-        return Outcome(Item(name, status, detail=_list_names(file), key_ids=key_ids), changed, path, path)
+            warning = _OF_ANOTHER if self._image.made.is_of_another(path) else ""
+            return Outcome(_describe_failure(name, error, warning), place=path)
+
+        status = KEPT
+        if file.is_encrypted or not file.data.size:
+            status = DECRYPTED
+        item = Item(name, status, detail=_list_names(file), key_ids=key_ids)
+        return Outcome(item, changed, path, path)
 
 
-def _describe_failure(name: str, error: KeyopsError, remark: str = "") -> Item:
-    reason = DataDamaged if isinstance(error, FormatError) else type(error)
-    return Item(name, FAILED, reason.__name__, f"{error}; {remark}" if remark else str(error))
+def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> Item:
+    error_class = DataDamaged if isinstance(error, FormatError) else type(error)
+    detail = str(error)
+    if warning:
+        detail += f"; {warning}"
+    return Item(name, FAILED, error_class.__name__, detail)
 
 
 def _list_names(file: EncryptedFile) -> str:
     """What a report adds: the other names of the file."""
     names = ["/".join(path) for path in file.others]
-    return f"it is also called {efs_files.in_short(names)}" if names else ""
+    if not names:
+        return ""
+    return f"it is also called {efs_files.in_short(names)}"

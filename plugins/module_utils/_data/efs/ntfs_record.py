@@ -16,24 +16,44 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
-#: Kinds of attributes.
-STANDARD_INFORMATION, ATTRIBUTE_LIST, FILE_NAME, DATA, LOGGED_STREAM = 0x10, 0x20, 0x30, 0x80, 0x100
-#: Flags of an attribute.
-COMPRESSED, ENCRYPTED = 0x00FF, 0x4000
+#: Attribute types.
+STANDARD_INFORMATION = 0x10
+ATTRIBUTE_LIST = 0x20
+FILE_NAME = 0x30
+DATA = 0x80
+LOGGED_STREAM = 0x100
+#: The attribute type that terminates a record's attributes.
+_END = 0xFFFFFFFF
+
+#: Attribute flags.
+COMPRESSED = 0x00FF
+ENCRYPTED = 0x4000
+
+#: Record flags.
 _IN_USE = 1
 _FOLDER = 2
+
 #: The part of a reference that is the number of a record; the rest counts how often it was used.
 NUMBER = (1 << 48) - 1
+#: On disk, the last two bytes of each block of this size in a record are replaced by an update sequence number.
 _BLOCK = 512
 _HEADER = 0x30
 _MOST_EXTENSIONS = 4096
+#: The namespace of 8.3 file names.
 _DOS_NAME = 2
+
 #: The first attribute is STANDARD_INFORMATION. Its flags, 0x4000 of which is "encrypted", are 0x20 behind its header.
 _FIRST = 0x38
+#: That attribute has a header of 0x18 bytes, and the file's flags at offset 0x20 of its value. The flag "encrypted" is
+#: 0x4000, which is bit 0x40 of their second byte.
 _MARKED_AT = _FIRST + 0x18 + 0x21
+#: A table for ``bytes.translate`` that maps a byte to 1 if that bit is set, and otherwise to 0.
 _MARKED = bytes(bool(value & 0x40) for value in range(256))
-_END = 0xFFFFFFFF
+
+#: The limit for sizes and cluster numbers.
 _LARGEST = 1 << 62
+#: NTFS counts time in ticks of 100 nanoseconds since 1601. This is the start of 1970.
+_UNIX_EPOCH_TICKS = 116_444_736_000_000_000
 #: 2^32 seconds after 1970; what is later is no time but damage, and not every file system has it.
 _LATEST = 2**32 * 10**7
 _DAMAGED = "a record of the volume is damaged"
@@ -79,20 +99,24 @@ class Entry:
     attributes: tuple[Attribute, ...]
     names: tuple[tuple[int, str], ...]
 
-    def find(self, kind: int, name: str = "") -> Attribute | None:
+    def find(self, attribute_type: int, name: str = "") -> Attribute | None:
         """The attribute of this kind and name."""
-        return next(
-            (attribute for attribute in self.attributes if (attribute.kind, attribute.name) == (kind, name)), None
-        )
+        for attribute in self.attributes:
+            if attribute.kind == attribute_type and attribute.name == name:
+                return attribute
+        return None
 
     def modified(self) -> int:
         """When its content was changed last, in nanoseconds since 1970; 0 when it does not say."""
-        facts = self.find(STANDARD_INFORMATION)
-        if facts is None or len(facts.value or b"") < 16:
+        information = self.find(STANDARD_INFORMATION)
+        if information is None or information.value is None or len(information.value) < 16:
             return 0
-        (ticks,) = struct.unpack_from("<Q", facts.value or b"", 8)
-        since = ticks - 116_444_736_000_000_000
-        return since * 100 if 0 < since < _LATEST else 0
+
+        (ticks,) = struct.unpack_from("<Q", information.value, 8)
+        ticks_since_1970 = ticks - _UNIX_EPOCH_TICKS
+        if not 0 < ticks_since_1970 < _LATEST:
+            return 0
+        return ticks_since_1970 * 100
 
 
 def restore_blocks(record: bytes) -> bytes:
@@ -103,37 +127,42 @@ def restore_blocks(record: bytes) -> bytes:
     """
     if record[:4] != b"FILE":
         raise FormatError(_DAMAGED)
-    start, count = struct.unpack_from("<HH", record, 4)
-    if count != len(record) // _BLOCK + 1 or start < 0x28 or start + 2 * count > _BLOCK - 2:
+    # The array has two bytes per entry: the update sequence number, and then the original bytes of each block.
+    array_offset, entry_count = struct.unpack_from("<HH", record, 4)
+    if entry_count != len(record) // _BLOCK + 1 or array_offset < 0x28 or array_offset + 2 * entry_count > _BLOCK - 2:
         raise FormatError(_DAMAGED)
-    fixed = bytearray(record)
-    for block in range(1, count):
-        end = block * _BLOCK
-        if record[end - 2 : end] != record[start : start + 2]:
+
+    sequence_number = record[array_offset : array_offset + 2]
+    restored = bytearray(record)
+    for index in range(1, entry_count):
+        block_end = index * _BLOCK
+        if record[block_end - 2 : block_end] != sequence_number:
             raise FormatError("a record of the volume was only partly written")
-        fixed[end - 2 : end] = record[start + 2 * block : start + 2 * block + 2]
-    return bytes(fixed)
+        entry_offset = array_offset + 2 * index
+        restored[block_end - 2 : block_end] = record[entry_offset : entry_offset + 2]
+    return bytes(restored)
 
 
 def read_header(record: bytes) -> tuple[bool, bool, int]:
     """Whether it is in use, whether it is a folder, and the record that it continues (0: none)."""
     if len(record) < _HEADER or record[:4] != b"FILE":
         return False, False, 0
-    (flags,), (base,) = struct.unpack_from("<H", record, 0x16), struct.unpack_from("<Q", record, 0x20)
-    return bool(flags & _IN_USE), bool(flags & _FOLDER), base & NUMBER
+    (flags,) = struct.unpack_from("<H", record, 0x16)
+    (base_reference,) = struct.unpack_from("<Q", record, 0x20)
+    return bool(flags & _IN_USE), bool(flags & _FOLDER), base_reference & NUMBER
 
 
-def find_marked(records: bytes, size: int) -> Iterator[int]:
+def find_marked(records: bytes, record_size: int) -> Iterator[int]:
     """Which of the records are marked as encrypted, as numbers among them; whole ones of NTFS 3.1 only.
 
     A marked record may be none, and is looked at again: this is the quick way through a table of millions.
     """
-    marks = records[_MARKED_AT::size].translate(_MARKED)
-    place = marks.find(1)
-    while 0 <= place < len(records) // size:
-        if records[place * size + 0x14] == _FIRST:
-            yield place
-        place = marks.find(1, place + 1)
+    flags = records[_MARKED_AT::record_size].translate(_MARKED)  # one byte per record
+    index = flags.find(1)
+    while 0 <= index < len(records) // record_size:
+        if records[index * record_size + 0x14] == _FIRST:  # the offset of the first attribute
+            yield index
+        index = flags.find(1, index + 1)
 
 
 @dataclass(frozen=True)
@@ -156,107 +185,127 @@ def read_pieces(record: bytes) -> list[Piece]:
     Raises:
         FormatError: the record is damaged.
     """
-    attributes = []
-    place = struct.unpack_from("<H", record, 0x14)[0]
+    fragments = []
+    (offset,) = struct.unpack_from("<H", record, 0x14)
     end = len(record)
-    while place + 16 <= end:
-        kind, length = struct.unpack_from("<II", record, place)
-        if kind == _END:
+    while offset + 16 <= end:
+        attribute_type, length = struct.unpack_from("<II", record, offset)
+        if attribute_type == _END:
             break
-        if length < 24 or length % 8 or place + length > end:
+        if length < 24 or length % 8 or offset + length > end:
             raise FormatError(_DAMAGED)
-        attributes.append(_read_piece(kind, record[place : place + length]))
-        place += length
-    return attributes
+        fragments.append(_read_piece(attribute_type, record[offset : offset + length]))
+        offset += length
+    return fragments
 
 
-def _read_piece(kind: int, raw: bytes) -> Piece:
-    outside, letters, name_at, flags = struct.unpack_from("<BBHH", raw, 8)
-    name = raw[name_at : name_at + 2 * letters].decode("utf-16-le", "replace")
-    if not outside:
-        size, start = struct.unpack_from("<IH", raw, 0x10)
-        if start + size > len(raw):
+def _read_piece(attribute_type: int, encoded: bytes) -> Piece:
+    is_non_resident, name_length, name_offset, flags = struct.unpack_from("<BBHH", encoded, 8)
+    name = encoded[name_offset : name_offset + 2 * name_length].decode("utf-16-le", "replace")
+    if not is_non_resident:
+        size, value_offset = struct.unpack_from("<IH", encoded, 0x10)
+        if value_offset + size > len(encoded):
             raise FormatError(_DAMAGED)
-        return Piece(kind, name, flags, 0, size, size, raw[start : start + size])
-    if len(raw) < 0x40:
+        return Piece(attribute_type, name, flags, 0, size, size, encoded[value_offset : value_offset + size])
+
+    if len(encoded) < 0x40:
         raise FormatError(_DAMAGED)
-    (first,), (runs_at,) = struct.unpack_from("<Q", raw, 0x10), struct.unpack_from("<H", raw, 0x20)
-    size, initialized = struct.unpack_from("<QQ", raw, 0x30) if first == 0 else (0, 0)
-    runs = tuple(_read_runs(raw[runs_at:]))
-    if max(size, initialized, first, sum(run.count for run in runs)) >= _LARGEST:
+    (first_vcn,) = struct.unpack_from("<Q", encoded, 0x10)
+    (runs_offset,) = struct.unpack_from("<H", encoded, 0x20)
+    size = 0
+    initialized = 0
+    if first_vcn == 0:  # only the first fragment has valid sizes
+        size, initialized = struct.unpack_from("<QQ", encoded, 0x30)
+
+    runs = tuple(_read_runs(encoded[runs_offset:]))
+    cluster_count = sum(run.count for run in runs)
+    if max(size, initialized, first_vcn, cluster_count) >= _LARGEST:
         raise FormatError(_DAMAGED)
-    return Piece(kind, name, flags, first, size, min(size, initialized), None, runs)
+    return Piece(attribute_type, name, flags, first_vcn, size, min(size, initialized), None, runs)
 
 
-def _read_runs(raw: bytes) -> Iterator[Run]:
-    place = 0
-    start = 0
-    while place < len(raw) and raw[place]:
-        count_size = raw[place] & 15
-        start_size = raw[place] >> 4
-        middle = place + 1 + count_size
-        after = middle + start_size
-        count = int.from_bytes(raw[place + 1 : middle], "little")
-        start += int.from_bytes(raw[middle:after], "little", signed=True)
-        if max(count_size, start_size) > 8 or after > len(raw) or not count or not 0 <= start < _LARGEST:
+def _read_runs(encoded: bytes) -> Iterator[Run]:
+    offset = 0
+    first_cluster = 0
+    while offset < len(encoded) and encoded[offset]:
+        count_size = encoded[offset] & 15
+        distance_size = encoded[offset] >> 4
+        distance_offset = offset + 1 + count_size
+        end = distance_offset + distance_size
+        count = int.from_bytes(encoded[offset + 1 : distance_offset], "little")
+        first_cluster += int.from_bytes(encoded[distance_offset:end], "little", signed=True)
+        if max(count_size, distance_size) > 8 or end > len(encoded) or not count or not 0 <= first_cluster < _LARGEST:
             raise FormatError(_DAMAGED)
-        yield Run(start if start_size else None, count)
-        place = after
+
+        if distance_size:
+            yield Run(first_cluster, count)
+        else:
+            yield Run(None, count)
+        offset = end
 
 
-def join(all_pieces: Iterable[Piece]) -> tuple[Attribute, ...]:
+def join(fragments: Iterable[Piece]) -> tuple[Attribute, ...]:
     """The attributes that the pieces make; in no order.
 
     Raises:
         FormatError: the first piece of one is missing, or there are more than is possible.
     """
-    together: dict[tuple[int, str, int], list[Piece]] = {}
-    for place, piece in enumerate(all_pieces):
-        # Only what lies outside has further pieces; a file may have several names, each an attribute of its own.
-        together.setdefault((piece.kind, piece.name, -1 if piece.value is None else place), []).append(piece)
-    return tuple(_join_attribute(sorted(group, key=lambda piece: piece.first)) for group in together.values())
+    groups: dict[tuple[int, str, int], list[Piece]] = {}
+    for index, fragment in enumerate(fragments):
+        # Only a non-resident attribute has several fragments. Each resident one forms its own group, because a file may
+        # have several with the same type and name, such as one FILE_NAME for each hard link.
+        resident_index = -1 if fragment.value is None else index
+        groups.setdefault((fragment.kind, fragment.name, resident_index), []).append(fragment)
+
+    attributes = []
+    for group in groups.values():
+        group.sort(key=lambda fragment: fragment.first)
+        attributes.append(_join_attribute(group))
+    return tuple(attributes)
 
 
-def _join_attribute(group: list[Piece]) -> Attribute:
-    start = group[0]
-    reached = 0
-    runs: list[Run] = []
-    if start.first:
+def _join_attribute(fragments: list[Piece]) -> Attribute:
+    first = fragments[0]
+    if first.first:
         raise FormatError(_DAMAGED)
-    for piece in group:
-        if piece.first != reached:
-            break  # a piece is missing or double; the size shows it to whoever reads beyond
-        runs += piece.runs
-        reached += sum(run.count for run in piece.runs)
-    return Attribute(start.kind, start.name, start.flags, start.size, start.initialized, start.value, tuple(runs))
+
+    next_vcn = 0
+    runs: list[Run] = []
+    for fragment in fragments:
+        if fragment.first != next_vcn:
+            break  # a fragment is missing or repeated; a reader notices if the runs do not cover the attribute's size
+        runs += fragment.runs
+        next_vcn += sum(run.count for run in fragment.runs)
+    return Attribute(first.kind, first.name, first.flags, first.size, first.initialized, first.value, tuple(runs))
 
 
-def list_further_records(content: bytes, own: int) -> list[int]:
+def list_further_records(attribute_list: bytes, base_number: int) -> list[int]:
     """The further records that the content of an attribute list names, each once.
 
     Raises:
         FormatError: there are more than is possible.
     """
-    records: dict[int, None] = {}
-    place = 0
-    while place + 0x1A <= len(content):
-        (length,), (number,) = (
-            struct.unpack_from("<H", content, place + 4),
-            struct.unpack_from("<Q", content, place + 16),
-        )
+    numbers: dict[int, None] = {}  # an ordered set
+    offset = 0
+    while offset + 0x1A <= len(attribute_list):  # the minimum size of an entry
+        (length,) = struct.unpack_from("<H", attribute_list, offset + 4)
+        (reference,) = struct.unpack_from("<Q", attribute_list, offset + 16)
         if length < 0x1A:
             break
-        records[number & NUMBER] = None
-        place += length
-    records.pop(own, None)
-    if len(records) > _MOST_EXTENSIONS:
+        numbers[reference & NUMBER] = None
+        offset += length
+
+    numbers.pop(base_number, None)
+    if len(numbers) > _MOST_EXTENSIONS:
         raise FormatError(_DAMAGED)
-    return list(records)
+    return list(numbers)
 
 
 def name_of(value: bytes) -> tuple[int, str] | None:
     """(record of the folder, name) that a FILE_NAME attribute holds; None for a short name of DOS."""
     if len(value) < 0x44 or value[0x41] == _DOS_NAME:
         return None
-    (parent,) = struct.unpack_from("<Q", value)
-    return parent & NUMBER, value[0x42 : 0x42 + 2 * value[0x40]].decode("utf-16-le", "replace")
+    (parent_reference,) = struct.unpack_from("<Q", value)
+    name_length = value[0x40]
+    name = value[0x42 : 0x42 + 2 * name_length].decode("utf-16-le", "replace")
+    return parent_reference & NUMBER, name

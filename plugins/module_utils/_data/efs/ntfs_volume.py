@@ -30,14 +30,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_re
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
+#: The record number of the root directory.
 _ROOT = 5
 _BOOT = 512
 #: A piece of the table that is searched at once; a multiple of every size of a record.
 _CHUNK = 1 << 20
 _LONGEST_LIST = 1 << 20
 _DEEPEST = 256
-#: How many further records are read to find the table, and for each of its records: a bound for crafted volumes.
-_MOST_FURTHER, _FURTHER_EACH = 4096, 32
+#: Limits for crafted volumes: how many extension records may be read to locate the MFT, and then per record of the MFT.
+_MOST_FURTHER = 4096
+_FURTHER_EACH = 32
 #: How often the image's size may be read as lists of attributes: a file is looked at more than once.
 _LISTS = 8
 
@@ -57,56 +59,76 @@ class Volume:
         self._file = descriptor
         self._start = start
         self.available = size
-        boot = self._read_boot()
-        sector, per_cluster = struct.unpack_from("<HB", boot, 0x0B)
-        sectors, table = struct.unpack_from("<QQ", boot, 0x28)
-        self.cluster = sector * (per_cluster if per_cluster <= 0x80 else 1 << min(256 - per_cluster, 16))
-        (per_record,) = struct.unpack_from("<b", boot, 0x40)
-        self._record_size = per_record * self.cluster if per_record > 0 else 1 << min(-per_record, 16)
-        if sector not in (512, 1024, 2048, 4096) or not 512 <= self.cluster <= 1 << 21:
+
+        boot_sector = self._read_boot()
+        sector_size, encoded_cluster_size = struct.unpack_from("<HB", boot_sector, 0x0B)
+        sector_count, mft_cluster = struct.unpack_from("<QQ", boot_sector, 0x28)
+        (encoded_record_size,) = struct.unpack_from("<b", boot_sector, 0x40)
+        self.cluster = _decode_cluster_size(encoded_cluster_size, sector_size)
+        self._record_size = _decode_record_size(encoded_record_size, self.cluster)
+        if sector_size not in (512, 1024, 2048, 4096) or not 512 <= self.cluster <= 1 << 21:
             raise FormatError("the boot sector of the volume is damaged: invalid cluster size")
         if self._record_size not in (1024, 2048, 4096):
             raise FormatError("the boot sector of the volume is damaged: invalid record size")
-        #: As the volume says; a truncated image is smaller.
-        self.size = sectors * sector
+        self.size = sector_count * sector_size
+
+        #: By record number, a directory's parent and name; None if they cannot be read.
         self._folders: dict[int, tuple[int, str] | None] = {}
-        # Its first record says where the table is, perhaps by way of further records in the part that it tells itself.
-        record_size = self._record_size
         self._left = _MOST_FURTHER
         self._lists_left = _LISTS * self.available
-        self._use_table(
-            Attribute(DATA, "", 0, record_size, record_size, runs=(Run(table, record_size // self.cluster + 1),))
-        )
-        self._use_table(self._find_own_data(ntfs_record.join(ntfs_record.read_pieces(self._record(0)))))
-        self._use_table(self._find_own_data(self.entry(0).attributes))
-        self._left += _FURTHER_EACH * (self.mapped(self._table) // record_size)
+        self._locate_mft(mft_cluster)
 
     def _read_boot(self) -> bytes:
         """The first sector, or the copy of it that is the last of the partition."""
-        for place in (0, self.available - 512, self.available - 4096):
-            boot = self.at(place, _BOOT) if 0 <= place <= self.available - _BOOT else b""
-            if disk_image.is_ntfs(boot):
-                return boot
+        for offset in (0, self.available - 512, self.available - 4096):
+            if 0 <= offset <= self.available - _BOOT:
+                boot_sector = self.at(offset, _BOOT)
+                if disk_image.is_ntfs(boot_sector):
+                    return boot_sector
         raise FormatError("it is not an NTFS volume")
 
-    def _use_table(self, table: Attribute) -> None:
+    def _locate_mft(self, first_cluster: int) -> None:
+        """Find all extents of the master file table, which the table's own first record describes."""
+        # At first, only the position of record 0 is known.
+        record_size = self._record_size
+        first_run = Run(first_cluster, record_size // self.cluster + 1)
+        self._use_table(Attribute(DATA, "", 0, record_size, record_size, runs=(first_run,)))
+
+        # Record 0 describes the first part of the table.
+        attributes = ntfs_record.join(ntfs_record.read_pieces(self._record(0)))
+        self._use_table(self._find_own_data(attributes))
+
+        # That part contains any extension records of record 0, which describe the rest.
+        attributes = self.entry(0).attributes
+        self._use_table(self._find_own_data(attributes))
+
+        record_count = self.mapped(self._table) // record_size
+        self._left += _FURTHER_EACH * record_count
+
+    def _use_table(self, mft: Attribute) -> None:
         """Keep where the pieces of the table are: (place in it, place in the image or None, length)."""
-        self._table = table
+        self._table = mft
+        #: For each extent, its offset in the table, its offset in the volume (None for a hole), and its length.
         self._pieces: list[tuple[int, int | None, int]] = []
-        place = 0
-        with contextlib.suppress(FormatError):  # what is missing is not there when it is read
-            for offset, length in self.extents(table):
-                self._pieces.append((place, offset, length))
-                place += length
-        self._places = [piece[0] for piece in self._pieces]
+        mft_offset = 0
+        with contextlib.suppress(FormatError):  # a missing extent is reported only when one of its records is read
+            for volume_offset, length in self.extents(mft):
+                self._pieces.append((mft_offset, volume_offset, length))
+                mft_offset += length
+        self._places = [start for start, _volume_offset, _length in self._pieces]
 
     def _find_own_data(self, attributes: tuple[Attribute, ...]) -> Attribute:
-        data = next((attribute for attribute in attributes if attribute.kind == DATA and not attribute.name), None)
+        data = None
+        for attribute in attributes:
+            if attribute.kind == DATA and not attribute.name:
+                data = attribute
+                break
+
         if data is None or data.value is not None or data.size > max(self.available, self.size):
             raise FormatError("the master file table is damaged: its first record does not give its location")
         if any(run.start is None for run in data.runs):
             raise FormatError("the master file table is damaged: its first record marks it as sparse")
-        self.mapped(data)
+        self.mapped(data)  # raises FormatError if the data runs are larger than the image
         return data
 
     def mapped(self, attribute: Attribute) -> int:
@@ -115,23 +137,24 @@ class Volume:
         Raises:
             FormatError: more than there are: parts of the image are in it several times.
         """
-        size = 0
+        total = 0
         for run in attribute.runs:
             if run.start is not None:
-                size += max(0, min(run.count * self.cluster, self.available - run.start * self.cluster))
-            if size > self.available:
+                bytes_to_image_end = self.available - run.start * self.cluster
+                total += max(0, min(run.count * self.cluster, bytes_to_image_end))
+            if total > self.available:
                 raise FormatError("it is damaged: its data runs overlap")
-        return size
+        return total
 
-    # --- reading ---------------------------------------------------------------------------------------------------
+    # --- Content ---------------------------------------------------------------------------------------------------
 
-    def read(self, attribute: Attribute, limit: int) -> bytes:
+    def read(self, attribute: Attribute, max_size: int) -> bytes:
         """The content of an attribute of at most ``limit`` bytes.
 
         Raises:
             FormatError: it is larger, or a part of it is missing.
         """
-        if attribute.size > limit:
+        if attribute.size > max_size:
             raise FormatError(f"an attribute of {attribute.size} bytes is too large for its type")
         if attribute.value is not None:
             return attribute.value
@@ -143,10 +166,13 @@ class Volume:
         Raises:
             FormatError: a piece is not in the image.
         """
-        for offset, length in self.extents(attribute):
+        for volume_offset, length in self.extents(attribute):
             for start in range(0, length, _CHUNK):
                 size = min(_CHUNK, length - start)
-                yield bytes(size) if offset is None else self.at(offset + start, size)
+                if volume_offset is None:
+                    yield bytes(size)
+                else:
+                    yield self.at(volume_offset + start, size)
 
     def extents(self, attribute: Attribute) -> Iterator[tuple[int | None, int]]:
         """(place in the volume, or None for a hole; length) of all pieces up to the attribute's size.
@@ -156,30 +182,35 @@ class Volume:
         Raises:
             FormatError: the pieces end before the attribute does.
         """
-        left = attribute.size if attribute.value is None else 0
+        remaining = attribute.size if attribute.value is None else 0
         for run in attribute.runs:
-            length = min(left, run.count * self.cluster)
-            if length > 0:
-                yield None if run.start is None else run.start * self.cluster, length
-                left -= length
-        if left > 0:
+            length = min(remaining, run.count * self.cluster)
+            if length <= 0:
+                continue
+            if run.start is None:
+                yield None, length
+            else:
+                yield run.start * self.cluster, length
+            remaining -= length
+        if remaining > 0:
             raise FormatError("it is damaged: its data runs are incomplete")
 
-    def at(self, place: int, size: int) -> bytes:
+    def at(self, offset: int, size: int) -> bytes:
         """Bytes of the image.
 
         Raises:
             FormatError: it ends before, or cannot be read.
         """
+        available_size = max(0, min(size, self.available - offset))
         try:
-            content = os.pread(self._file, max(0, min(size, self.available - place)), self._start + place)
+            content = os.pread(self._file, available_size, self._start + offset)
         except (OSError, OverflowError, ValueError) as error:
-            raise FormatError(f"the volume cannot be read at byte {place}") from error
+            raise FormatError(f"the volume cannot be read at byte {offset}") from error
         if len(content) != size:
             raise FormatError(f"the image ends at byte {self.available}, before the requested data")
         return content
 
-    # --- records ---------------------------------------------------------------------------------------------------
+    # --- Records ---------------------------------------------------------------------------------------------------
 
     def _record(self, number: int) -> bytes:
         content = self._read_table_part(number * self._record_size, self._record_size)
@@ -187,20 +218,24 @@ class Volume:
             raise FormatError(f"record {number} of the volume is not in the image")
         return ntfs_record.restore_blocks(content)
 
-    def _read_table_part(self, place: int, size: int) -> bytes:
+    def _read_table_part(self, mft_offset: int, size: int) -> bytes:
         """A part of the table, as far as the image has it."""
         content = b""
+        extents = itertools.islice(self._pieces, self._find_piece_at(mft_offset), None)
         with contextlib.suppress(FormatError):
-            for begin, offset, length in itertools.islice(self._pieces, self._find_piece_at(place), None):
-                skipped = place + len(content) - begin
-                wanted = min(length - skipped, size - len(content))
-                if wanted <= 0:
+            for extent_start, volume_offset, length in extents:
+                offset_in_extent = mft_offset + len(content) - extent_start
+                read_size = min(length - offset_in_extent, size - len(content))
+                if read_size <= 0:
                     break
-                content += bytes(wanted) if offset is None else self.at(offset + skipped, wanted)
+                if volume_offset is None:
+                    content += bytes(read_size)
+                else:
+                    content += self.at(volume_offset + offset_in_extent, read_size)
         return content
 
-    def _find_piece_at(self, place: int) -> int:
-        return max(0, bisect.bisect_right(self._places, place) - 1)
+    def _find_piece_at(self, mft_offset: int) -> int:
+        return max(0, bisect.bisect_right(self._places, mft_offset) - 1)
 
     def entry(self, number: int) -> Entry:
         """A file or folder with all its attributes, those in further records too.
@@ -208,90 +243,127 @@ class Volume:
         Raises:
             FormatError: there is none of this number, or it is damaged.
         """
-        base = self._record(number)
-        in_use, folder, owner = ntfs_record.read_header(base)
-        if not in_use or owner:
+        base_record = self._record(number)
+        in_use, is_directory, base_number = ntfs_record.read_header(base_record)
+        if not in_use or base_number:
             raise FormatError(f"record {number} of the volume is not a file")
-        pieces = ntfs_record.read_pieces(base)
-        for extension in self._find_further(pieces, number):
+
+        fragments = ntfs_record.read_pieces(base_record)
+        for extension_number in self._find_further(fragments, number):
             self._left -= 1
             if self._left < 0:
                 raise FormatError("the records of the volume have too many references to each other")
-            record = self._record(extension)
-            if ntfs_record.read_header(record)[2] == number:
-                pieces += ntfs_record.read_pieces(record)
-        names = tuple(ntfs_record.name_of(piece.value or b"") for piece in pieces if piece.kind == FILE_NAME)
-        return Entry(number, folder, ntfs_record.join(pieces), tuple(name for name in names if name))
+            extension = self._record(extension_number)
+            _in_use, _is_directory, base_number = ntfs_record.read_header(extension)
+            if base_number == number:
+                fragments += ntfs_record.read_pieces(extension)
 
-    def _find_further(self, pieces: list[ntfs_record.Piece], number: int) -> list[int]:
+        names = []
+        for fragment in fragments:
+            if fragment.kind == FILE_NAME:
+                parent_and_name = ntfs_record.name_of(fragment.value or b"")
+                if parent_and_name is not None:
+                    names.append(parent_and_name)
+        return Entry(number, is_directory, ntfs_record.join(fragments), tuple(names))
+
+    def _find_further(self, fragments: list[ntfs_record.Piece], base_number: int) -> list[int]:
         """The records beside the first one of an entry with many attributes."""
-        pieces = [piece for piece in pieces if piece.kind == ATTRIBUTE_LIST]
-        if not pieces:
+        list_fragments = [fragment for fragment in fragments if fragment.kind == ATTRIBUTE_LIST]
+        if not list_fragments:
             return []
-        attribute = ntfs_record.join(pieces)[0]
-        self._lists_left -= attribute.size
+
+        attribute_list = ntfs_record.join(list_fragments)[0]
+        self._lists_left -= attribute_list.size
         if self._lists_left < 0:
             raise FormatError("the attribute lists of the volume are larger than the volume")
-        return ntfs_record.list_further_records(self.read(attribute, _LONGEST_LIST), number)
+        return ntfs_record.list_further_records(self.read(attribute_list, _LONGEST_LIST), base_number)
 
-    def find_encrypted(self, trace: bytes) -> Iterator[int]:
+    def find_encrypted(self, pattern: bytes) -> Iterator[int]:
         """Numbers of the entries that may be encrypted, each once, ascending by place found.
 
         They have ``trace`` in one of their records, or are marked as encrypted. The last two bytes of each block are
         exchanged on the disk, so ``trace`` must not reach across them. What cannot be read is passed over: the rest of
         the table is still searched.
         """
-        seen: set[int] = set()
-        size = self._record_size
-        for place in self._walk_chunks():
-            chunk = self._read_table_part(place, min(_CHUNK, self._table.size - place))
-            for index in sorted({*_find_records_with(chunk, trace, size), *ntfs_record.find_marked(chunk, size)}):
-                record = chunk[index * size : (index + 1) * size]
-                in_use, dummy, base = ntfs_record.read_header(record)
-                number = base or place // size + index
-                if in_use and number not in seen:
-                    seen.add(number)
+        yielded: set[int] = set()
+        record_size = self._record_size
+        for mft_offset in self._walk_chunks():
+            chunk = self._read_table_part(mft_offset, min(_CHUNK, self._table.size - mft_offset))
+            indexes = set(_find_records_with(chunk, pattern, record_size))
+            indexes.update(ntfs_record.find_marked(chunk, record_size))
+
+            for index in sorted(indexes):
+                record = chunk[index * record_size : (index + 1) * record_size]
+                in_use, _is_directory, number = ntfs_record.read_header(record)
+                if not number:  # this is itself a base record
+                    number = mft_offset // record_size + index
+                if in_use and number not in yielded:
+                    yielded.add(number)
                     yield number
 
     def _walk_chunks(self) -> Iterator[int]:
         """Places in the table of the chunks of which something is in the image, ascending."""
-        behind = 0
-        for place, offset, length in self._pieces:
-            available = 0 if offset is None else min(length, self.available - offset)
-            if available > 0:
-                start = max(behind, place // _CHUNK * _CHUNK)
-                yield from range(start, place + available, _CHUNK)
-                behind = max(behind, -(-(place + available) // _CHUNK) * _CHUNK)
+        next_chunk = 0
+        for mft_offset, volume_offset, length in self._pieces:
+            if volume_offset is None:
+                continue
+            stored_length = min(length, self.available - volume_offset)
+            if stored_length <= 0:
+                continue
 
-    # --- names -----------------------------------------------------------------------------------------------------
+            end = mft_offset + stored_length
+            start_rounded_down = mft_offset // _CHUNK * _CHUNK
+            end_rounded_up = -(-end // _CHUNK) * _CHUNK
+            yield from range(max(next_chunk, start_rounded_down), end, _CHUNK)
+            next_chunk = max(next_chunk, end_rounded_up)
+
+    # --- Names -----------------------------------------------------------------------------------------------------
 
     def paths(self, entry: Entry) -> list[tuple[str, ...]]:
         """The paths of the entry, each as its parts from the root on; a lost one begins with ``?``."""
         return [(*self._find_folder_path(parent), name) for parent, name in entry.names]
 
     def _find_folder_path(self, number: int) -> tuple[str, ...]:
-        parts: list[str] = []
+        names: list[str] = []
         while number != _ROOT:
-            step = self._find_folder(number)
-            if step is None or len(parts) >= _DEEPEST:
-                return ("?", *reversed(parts))
-            number, name = step
-            parts.append(name)
-        return tuple(reversed(parts))
+            parent_and_name = self._find_folder(number)
+            if parent_and_name is None or len(names) >= _DEEPEST:
+                return ("?", *reversed(names))
+            number, name = parent_and_name
+            names.append(name)
+        return tuple(reversed(names))
 
     def _find_folder(self, number: int) -> tuple[int, str] | None:
         if number not in self._folders:
+            parent_and_name = None
             try:
                 entry = self.entry(number)
-                self._folders[number] = entry.names[0] if entry.folder and entry.names else None
+                if entry.folder and entry.names:
+                    parent_and_name = entry.names[0]
             except FormatError:
-                self._folders[number] = None  # a lost folder: its files are still recovered
+                pass  # the directory is lost, but its files are still recovered
+            self._folders[number] = parent_and_name
         return self._folders[number]
 
 
-def _find_records_with(chunk: bytes, text: bytes, size: int) -> Iterator[int]:
+def _decode_cluster_size(encoded: int, sector_size: int) -> int:
+    """Return the cluster size in bytes. The boot sector stores a number of sectors, or its negated binary logarithm."""
+    if encoded <= 0x80:
+        return sector_size * encoded
+    return sector_size * (1 << min(256 - encoded, 16))
+
+
+def _decode_record_size(encoded: int, cluster_size: int) -> int:
+    """Return the MFT record size in bytes. The boot sector stores a number of clusters, or the size's negated log2."""
+    if encoded > 0:
+        return encoded * cluster_size
+    return 1 << min(-encoded, 16)
+
+
+def _find_records_with(chunk: bytes, pattern: bytes, record_size: int) -> Iterator[int]:
     """Which records of the chunk have the text, as numbers in the chunk; whole records only."""
-    place = chunk.find(text)
-    while 0 <= place < len(chunk) // size * size:
-        yield place // size
-        place = chunk.find(text, (place // size + 1) * size)
+    offset = chunk.find(pattern)
+    while 0 <= offset < len(chunk) // record_size * record_size:
+        index = offset // record_size
+        yield index
+        offset = chunk.find(pattern, (index + 1) * record_size)

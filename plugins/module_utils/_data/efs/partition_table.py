@@ -24,18 +24,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 _SECTORS = (512, 4096)
 #: What must be read of a disk's begin to recognise it.
 LONGEST_BEGIN = _SECTORS[-1] + 8
+#: The signature of a boot sector or an MBR, and its offset.
 _MARK = b"\x55\xaa"
+_MARK_AT = 510
+#: The offset and the size of the four partition entries in an MBR.
 _ENTRIES_AT = 446
 _ENTRY = 16
-_MARK_AT = 510
+#: The MBR partition types of extended partitions, and of the partition that protects a GPT.
 _EXTENDED = (0x05, 0x0F, 0x85)
 _PROTECTIVE = 0xEE
 _GPT = b"EFI PART"
 #: As many as Windows takes (GPT). Each may have a volume, which costs some time however small it is.
 _MOST = 128
 _LARGEST_GPT = 1 << 20
-#: What Windows keeps in a partition, by its type: a volume, or a part of a pool with volumes.
 VOLUME = "volume"
+#: By MBR type or GPT type GUID, what Windows stores in a partition: a volume, or a part of a pool of volumes.
 _HOLDS: dict[int | bytes, str] = {
     0x07: VOLUME,
     bytes.fromhex("a2a0d0ebe5b9334487c068b6b72699c7"): VOLUME,
@@ -68,12 +71,11 @@ class Partition:
     holds: str = ""
 
 
-def is_disk(begin: bytes) -> bool:
+def is_disk(first_bytes: bytes) -> bool:
     """Whether a file or device that begins so has a partition table."""
-    entries = list(_list_entries(begin)) if begin[_MARK_AT : _MARK_AT + 2] == _MARK else []
-    used = [kind for kind, dummy, size in entries if kind and size]
-    states = {begin[_ENTRIES_AT + _ENTRY * number] for number in range(4)} if entries else set()
-    return (bool(used) and states <= {0, 0x80}) or any(begin[sector : sector + 8] == _GPT for sector in _SECTORS)
+    if _has_mbr(first_bytes):
+        return True
+    return any(first_bytes[sector_size : sector_size + 8] == _GPT for sector_size in _SECTORS)
 
 
 def find_partitions(read: Read, disk_size: int) -> list[Partition]:
@@ -82,14 +84,17 @@ def find_partitions(read: Read, disk_size: int) -> list[Partition]:
     Raises:
         FormatError: the table is damaged, or no program makes such a one.
     """
-    begin = read(0, LONGEST_BEGIN)
-    kinds = [kind for kind, dummy, size in _list_entries(begin) if size]
-    if _PROTECTIVE in kinds or not kinds:
-        partitions = list(_list_gpt(*_find_gpt(read, disk_size)))
+    first_bytes = read(0, LONGEST_BEGIN)
+    mbr_types = [mbr_type for mbr_type, _first_sector, sector_count in _list_entries(first_bytes) if sector_count]
+    if _PROTECTIVE in mbr_types or not mbr_types:
+        sector_size, entries, entry_size = _find_gpt(read, disk_size)
+        partitions = list(_list_gpt(sector_size, entries, entry_size))
     else:
-        partitions = list(_list_mbr(read, max(_SECTORS, key=lambda sector: _count_begins(read, begin, sector))))
+        sector_size = max(_SECTORS, key=lambda size: _count_begins(read, first_bytes, size))
+        partitions = list(_list_mbr(read, sector_size))
     if len(partitions) > _MOST:
         raise FormatError(f"the disk has more than {_MOST} partitions; {_REMEDY}")
+
     partitions.sort(key=lambda partition: partition.start)
     for partition, following in zip(partitions, partitions[1:]):
         if partition.start + partition.size > following.start:
@@ -103,46 +108,66 @@ def find_partitions(read: Read, disk_size: int) -> list[Partition]:
 # --- MBR --------------------------------------------------------------------------------------------------------------
 
 
+def _has_mbr(first_bytes: bytes) -> bool:
+    """Return whether a disk starts with an MBR that has valid boot flags and at least one partition."""
+    if first_bytes[_MARK_AT : _MARK_AT + 2] != _MARK:
+        return False
+    entries = _list_entries(first_bytes)
+    has_partition = any(mbr_type and sector_count for mbr_type, _first_sector, sector_count in entries)
+    boot_flags = {first_bytes[_ENTRIES_AT + _ENTRY * index] for index in range(4)}
+    return has_partition and boot_flags <= {0, 0x80}
+
+
 def _list_entries(sector: bytes) -> Iterator[tuple[int, int, int]]:
     """Type, first sector, and number of sectors of the four entries."""
-    for number in range(4):
-        entry = sector[_ENTRIES_AT + _ENTRY * number :][:_ENTRY]
+    for index in range(4):
+        offset = _ENTRIES_AT + _ENTRY * index
+        entry = sector[offset : offset + _ENTRY]
         if len(entry) == _ENTRY:
-            yield (entry[4], *struct.unpack_from("<II", entry, 8))
+            mbr_type = entry[4]
+            first_sector, sector_count = struct.unpack_from("<II", entry, 8)
+            yield mbr_type, first_sector, sector_count
 
 
-def _count_begins(read: Read, begin: bytes, sector: int) -> int:
+def _count_begins(read: Read, mbr: bytes, sector_size: int) -> int:
     """How many of the four partitions begin with a boot sector, or with a table of their own."""
-    return sum(
-        bool(kind and size) and read(first * sector + _MARK_AT, 2) == _MARK
-        for kind, first, size in _list_entries(begin)
-    )
+    count = 0
+    for mbr_type, first_sector, sector_count in _list_entries(mbr):
+        if mbr_type and sector_count and read(first_sector * sector_size + _MARK_AT, 2) == _MARK:
+            count += 1
+    return count
 
 
-def _list_mbr(read: Read, sector: int) -> Iterator[Partition]:
-    number = 5
-    for place, (kind, first, size) in enumerate(_list_entries(read(0, 512)), 1):
-        if kind in _EXTENDED and size:
-            for partition in _list_logical(read, sector, first, number):
+def _list_mbr(read: Read, sector_size: int) -> Iterator[Partition]:
+    next_logical_number = 5
+    for number, (mbr_type, first_sector, sector_count) in enumerate(_list_entries(read(0, 512)), 1):
+        if mbr_type in _EXTENDED and sector_count:
+            for partition in _list_logical(read, sector_size, first_sector, next_logical_number):
                 yield partition
-                number += 1
-        elif kind and size:
-            yield Partition(place, first * sector, size * sector, _HOLDS.get(kind, ""))
+                next_logical_number += 1
+        elif mbr_type and sector_count:
+            yield Partition(number, first_sector * sector_size, sector_count * sector_size, _HOLDS.get(mbr_type, ""))
 
 
-def _list_logical(read: Read, sector: int, start: int, lowest: int) -> Iterator[Partition]:
+def _list_logical(read: Read, sector_size: int, extended_start: int, first_number: int) -> Iterator[Partition]:
     """The chain of tables in an extended partition: each has one partition, and says where the next is."""
-    table = start
-    for number in range(lowest, lowest + _MOST):
-        content = read(table * sector, 512)
-        if content[_MARK_AT:] != _MARK:
-            raise FormatError(f"the disk's partition table is damaged at byte {table * sector}; {_REMEDY}")
-        (kind, first, size), (next_kind, following, next_size), *dummy = _list_entries(content)
-        if kind and size:
-            yield Partition(number, (table + first) * sector, size * sector, _HOLDS.get(kind, ""))
-        if next_kind not in _EXTENDED or not next_size:
+    table_sector = extended_start
+    for number in range(first_number, first_number + _MOST):
+        table_offset = table_sector * sector_size
+        table = read(table_offset, 512)
+        if table[_MARK_AT:] != _MARK:
+            raise FormatError(f"the disk's partition table is damaged at byte {table_offset}; {_REMEDY}")
+        entries = list(_list_entries(table))
+
+        mbr_type, first_sector, sector_count = entries[0]  # relative to this table
+        if mbr_type and sector_count:
+            start = table_offset + first_sector * sector_size
+            yield Partition(number, start, sector_count * sector_size, _HOLDS.get(mbr_type, ""))
+
+        link_type, link_sector, link_sector_count = entries[1]  # relative to the extended partition
+        if link_type not in _EXTENDED or not link_sector_count:
             return
-        table = start + following
+        table_sector = extended_start + link_sector
     raise FormatError(f"the disk's logical partitions form a loop, or there are more than {_MOST}; {_REMEDY}")
 
 
@@ -151,23 +176,35 @@ def _list_logical(read: Read, sector: int, start: int, lowest: int) -> Iterator[
 
 def _find_gpt(read: Read, disk_size: int) -> tuple[int, bytes, int]:
     """Size of a sector, entries, and size of an entry: of the first table, else of its copy at the end of the disk."""
-    for sector in _SECTORS:
-        for place in (sector, disk_size - sector):
-            header = read(place, 512) if place > 0 else b""
-            size, checksum = struct.unpack_from("<II", header.ljust(512, b"\0"), 12)
-            if header[:8] != _GPT or not 92 <= size <= len(header):
+    for sector_size in _SECTORS:
+        for header_offset in (sector_size, disk_size - sector_size):
+            if header_offset <= 0:
                 continue
-            at, count, entry, entries_checksum = struct.unpack_from("<QIII", header, 72)
-            if zlib.crc32(header[:16] + bytes(4) + header[20:size]) != checksum or count * entry > _LARGEST_GPT:
+            header = read(header_offset, 512)
+            if not _is_valid_gpt_header(header):
                 continue
-            entries = read(at * sector, count * entry)
-            if entry >= 128 and zlib.crc32(entries) == entries_checksum:
-                return sector, entries, entry
+
+            entries_sector, entry_count, entry_size, entries_checksum = struct.unpack_from("<QIII", header, 72)
+            if entry_count * entry_size > _LARGEST_GPT:
+                continue
+            entries = read(entries_sector * sector_size, entry_count * entry_size)
+            if entry_size >= 128 and zlib.crc32(entries) == entries_checksum:
+                return sector_size, entries, entry_size
     raise FormatError(f"the disk's partition table (GPT) and its backup are damaged; {_REMEDY}")
 
 
-def _list_gpt(sector: int, entries: bytes, entry: int) -> Iterator[Partition]:
-    for number, at in enumerate(range(0, len(entries), entry), 1):
-        kind, first, last = struct.unpack_from("<16s16x2Q", entries, at)
-        if any(kind) and first <= last:
-            yield Partition(number, first * sector, (last + 1 - first) * sector, _HOLDS.get(kind, ""))
+def _is_valid_gpt_header(header: bytes) -> bool:
+    """Return whether a sector has the GPT signature, a plausible header size and a correct header checksum."""
+    header_size, checksum = struct.unpack_from("<II", header.ljust(512, b"\0"), 12)
+    if header[:8] != _GPT or not 92 <= header_size <= len(header):
+        return False
+    with_zeroed_checksum = header[:16] + bytes(4) + header[20:header_size]
+    return zlib.crc32(with_zeroed_checksum) == checksum
+
+
+def _list_gpt(sector_size: int, entries: bytes, entry_size: int) -> Iterator[Partition]:
+    for number, offset in enumerate(range(0, len(entries), entry_size), 1):
+        type_guid, first_sector, last_sector = struct.unpack_from("<16s16x2Q", entries, offset)
+        if any(type_guid) and first_sector <= last_sector:
+            size = (last_sector + 1 - first_sector) * sector_size
+            yield Partition(number, first_sector * sector_size, size, _HOLDS.get(type_guid, ""))

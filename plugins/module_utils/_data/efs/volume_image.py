@@ -21,9 +21,10 @@ def is_image(path: str) -> bool:
         descriptor = open_image(path)
     except (KeyopsError, ValueError):
         return False
+
     try:
-        kind = stat.S_IFMT(os.fstat(descriptor).st_mode)
-        if kind not in (stat.S_IFREG, stat.S_IFBLK):
+        file_type = stat.S_IFMT(os.fstat(descriptor).st_mode)
+        if file_type not in (stat.S_IFREG, stat.S_IFBLK):
             return False
         return disk_image.is_image(os.pread(descriptor, disk_image.LONGEST_BEGIN, 0))
     except OSError:
@@ -40,7 +41,9 @@ def state_of(path: str) -> streamed_output.FileState:
     """
     descriptor = open_image(path)
     try:
-        return streamed_output.state_of(descriptor) if stat.S_ISREG(os.fstat(descriptor).st_mode) else {}
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+            return {}
+        return streamed_output.state_of(descriptor)
     finally:
         os.close(descriptor)
 
@@ -55,8 +58,8 @@ def open_image(path: str) -> int:
     # more often than not (/dev/disk/by-id), and whoever can make one there is root.
     path = os.path.realpath(path)
     try:
-        with safe_directories.opened(os.path.dirname(path)) as folder:
+        with safe_directories.opened(os.path.dirname(path)) as directory:
             flags = os.O_RDONLY | os.O_CLOEXEC | os.O_NOCTTY | os.O_NONBLOCK | os.O_NOFOLLOW
-            return os.open(os.path.basename(path), flags, dir_fd=folder)
+            return os.open(os.path.basename(path), flags, dir_fd=directory)
     except OSError as error:
         raise safe_directories.explain_error(error, path) from error

@@ -15,7 +15,6 @@ import re
 import struct
 import subprocess
 from collections.abc import Iterator
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     archive_marks,
@@ -33,6 +32,7 @@ RIGHTS_MANAGED = "rpmsg"
 DOVECOT = "dbox"
 OPENPGP = "pgp"
 ARCHIVE = "zip"
+#: The formats by their magic bytes.
 _BEGINNINGS = {
     b"\x78\x9f\x3e\x22": TNEF,
     b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1": OUTLOOK,
@@ -41,18 +41,32 @@ _BEGINNINGS = {
     encrypted_marks.RIGHTS_MANAGED: RIGHTS_MANAGED,
     **compression.BEGINNINGS,
 }
-#: The same in base64, whose last digit depends on what follows.
-_ANY = re.compile(
-    b"|".join(re.escape(form) for mark in _BEGINNINGS for form in (mark, base64.b64encode(mark)[: len(mark) * 8 // 6]))
-)
+
+
+def _compile_magic_pattern() -> re.Pattern[bytes]:
+    """Return a regular expression that matches the magic bytes of any container format, raw or in base64."""
+    alternatives = []
+    for magic in _BEGINNINGS:
+        complete_digits = len(magic) * 8 // 6  # the next base64 digit depends on the bytes that follow
+        alternatives.append(re.escape(magic))
+        alternatives.append(re.escape(base64.b64encode(magic)[:complete_digits]))
+    return re.compile(b"|".join(alternatives))
+
+
+_ANY = _compile_magic_pattern()
 #: The first packet of an OpenPGP message (RFC 4880 section 5): a session key, encrypted to a key (version 3, key ID,
 #: algorithm) or with a passphrase (version 4, cipher, how the key is derived).
 _PGP = re.compile(
-    rb"(?:\x84.|\x85..|\xc1[\x00-\xbf]|\xc1[\xc0-\xdf].)\x03.{8}[\x01\x02\x10\x12\x19]|(?:\x8c|\xc3).\x04[\x01-\x0d][\x00\x01\x03]",
+    # Encrypted to a public key: the packet header, version 3, the key ID and the algorithm.
+    rb"(?:\x84.|\x85..|\xc1[\x00-\xbf]|\xc1[\xc0-\xdf].)\x03.{8}[\x01\x02\x10\x12\x19]"
+    # Encrypted with a passphrase: the packet header, version 4, the cipher and the type of key derivation.
+    rb"|(?:\x8c|\xc3).\x04[\x01-\x0d][\x00\x01\x03]",
     re.DOTALL,
 )
+#: The first base64 digit of such a packet.
 _PGP_IN_BASE64 = (b"h", b"w", b"j")
 _DBOX = re.compile(rb"2 M[0-9a-f]+ C[0-9a-f]+\n\x01\x02N")
+#: The error message for each format that is not unpacked.
 _OTHERS = {
     OUTLOOK_FOLDER: "it is an Outlook data file (.pst) inside another file: save it separately and use that file as "
     "the source",
@@ -64,58 +78,73 @@ _OTHERS = {
     DOVECOT: "it is in Dovecot's dbox format, which is unsupported: convert the mailbox with doveadm backup -u USER "
     "maildir:/a/new/folder:LAYOUT=fs and use that Maildir as the source",
 }
+#: The IDs of the TNEF attributes attMessageClass and attAttachData.
 _CLASS = 0x00078008
 _DATA = 0x0006800F
 #: Seconds for one message.
 _PATIENCE = 120
 
 
-def may_begin(data: bytes, place: int, in_base64: bool) -> bool:
+def may_begin(data: bytes, offset: int, is_base64: bool) -> bool:
     """Whether such a file may begin at this place, as it is or in base64; ``recognise`` says whether it does."""
-    if _ANY.match(data, place):
+    if _ANY.match(data, offset):
         return True
-    return data[place : place + 1] in _PGP_IN_BASE64 if in_base64 else data[place : place + 1] >= b"\x80"
+
+    # OpenPGP has no magic bytes, but its first byte always has the high bit set.
+    first_byte = data[offset : offset + 1]
+    if is_base64:
+        return first_byte in _PGP_IN_BASE64
+    return first_byte >= b"\x80"
 
 
 def recognise(content: bytes) -> str:
     """The format of a file; empty when it is none of these."""
-    for mark, kind in _BEGINNINGS.items():
-        if content.startswith(mark):
-            return "" if kind == ARCHIVE and not archive_marks.begins_archive(content) else kind
+    for magic, container_format in _BEGINNINGS.items():
+        if content.startswith(magic):
+            if container_format == ARCHIVE and not archive_marks.begins_archive(content):
+                return ""
+            return container_format
     if _PGP.match(content):
         return OPENPGP
-    return DOVECOT if _DBOX.match(content) else ""
+    if _DBOX.match(content):
+        return DOVECOT
+    return ""
 
 
-def refuse(kind: str, content: bytes = b"") -> None:
+def refuse(container_format: str, content: bytes = b"") -> None:
     """Raise DataUnsupported for a file that is not read; for a .pst or .zip only if something in it is encrypted."""
-    if kind in _OTHERS and not (kind in (OUTLOOK_FOLDER, ARCHIVE) and content and _is_plain(kind, content)):
-        raise DataUnsupported(_OTHERS[kind])
+    if container_format not in _OTHERS:
+        return
+    if container_format in (OUTLOOK_FOLDER, ARCHIVE) and content and _is_plain(container_format, content):
+        return
+    raise DataUnsupported(_OTHERS[container_format])
 
 
-def read_inside(kind: str, content: bytes) -> bytes | None:
+def read_inside(container_format: str, content: bytes) -> bytes | None:
     """The encrypted message or the mail that a file of Outlook is made of; None when nothing in it is encrypted.
 
     Raises:
         DataDamaged: it is cut off or altered.
         DataUnsupported: there is more in it than can be read, or a program is missing.
     """
-    if kind not in (TNEF, OUTLOOK) or not encrypted_marks.count_encrypted(content):
+    if container_format not in (TNEF, OUTLOOK) or not encrypted_marks.count_encrypted(content):
         return None
-    return _read_tnef(content) if kind == TNEF else _convert_outlook(content)
+    if container_format == TNEF:
+        return _read_tnef(content)
+    return _convert_outlook(content)
 
 
-def _is_plain(kind: str, content: bytes) -> bool:
+def _is_plain(container_format: str, content: bytes) -> bool:
     # Not at the top: both are rare.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 
     with memory_file.opened(content) as file:
-        if kind == OUTLOOK_FOLDER:
+        if container_format == OUTLOOK_FOLDER:
             return data_file.count_encrypted(file.fileno(), len(content)) == 0
         try:
             return not archives.has_encrypted(file)
-        except (DataDamaged, DataUnsupported):  # an ordinary attachment; nobody can tell what was in it
+        except (DataDamaged, DataUnsupported):  # its content is unknown, so it is treated as an ordinary attachment
             return True
 
 
@@ -127,34 +156,42 @@ def _convert_outlook(content: bytes) -> bytes:
             "it is an Outlook message (.msg) with encrypted content, which requires the program msgconvert: install "
             "it (Debian's packages libemail-outlook-message-perl and libemail-address-perl) and run again"
         )
+
     with memory_file.opened(content) as file:
         command = [program, "--outfile", "-", f"/proc/self/fd/{file.fileno()}"]
-        options: dict[str, Any] = {"pass_fds": [file.fileno()], "capture_output": True, "timeout": _PATIENCE}
         try:
-            mail = subprocess.run(command, check=True, **options).stdout  # noqa: S603
+            process = subprocess.run(  # noqa: S603
+                command, check=True, pass_fds=[file.fileno()], capture_output=True, timeout=_PATIENCE
+            )
         except subprocess.SubprocessError as error:
             raise DataDamaged("it is an Outlook message (.msg) that msgconvert cannot read") from error
-    return bytes(mail)
+    return bytes(process.stdout)
 
 
 def _read_tnef(content: bytes) -> bytes:
-    attributes = list(_walk_tnef(content))
-    attached = [value for name, value in attributes if name == _DATA]
-    is_mail = any(name == _CLASS and b"SMIME" in value.upper() for name, value in attributes)
-    if len(attached) != 1 or not is_mail:
+    attachments = []
+    is_smime = False
+    for attribute_id, value in _walk_tnef(content):
+        if attribute_id == _DATA:
+            attachments.append(value)
+        elif attribute_id == _CLASS and b"SMIME" in value.upper():
+            is_smime = True
+
+    if len(attachments) != 1 or not is_smime:
         raise DataUnsupported(
             "it is a winmail.dat (TNEF) with both encrypted and other content: unpack it with the program tnef "
             "(Debian's package of that name) and use the result as the source"
         )
-    return attached[0]
+    return attachments[0]
 
 
 def _walk_tnef(content: bytes) -> Iterator[tuple[int, bytes]]:
     """Name and value of every attribute ([MS-OXTNEF] section 2.1.3)."""
-    place = 6  # behind signature and key
-    while place + 9 <= len(content):
-        name, size = struct.unpack_from("<II", content, place + 1)
-        if place + 11 + size > len(content):
+    offset = 6  # after the signature and the legacy key
+    while offset + 9 <= len(content):
+        # An attribute has a level (1 byte), an ID (4), a size (4), the value, and a checksum (2).
+        attribute_id, size = struct.unpack_from("<II", content, offset + 1)
+        if offset + 11 + size > len(content):
             raise DataDamaged("the winmail.dat (TNEF) is truncated")
-        yield name, content[place + 9 : place + 9 + size]
-        place += 11 + size
+        yield attribute_id, content[offset + 9 : offset + 9 + size]
+        offset += 11 + size

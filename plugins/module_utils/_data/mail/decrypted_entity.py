@@ -19,32 +19,35 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataNotOpened
 
+#: How many bytes of decrypted content without a MIME header must be text.
 _LOOKED_AT = 64
 
 
-def read_content(content: bytes, kind: bytes) -> tuple[bytes, mime.Entity]:
+def read_content(content: bytes, content_type: bytes) -> tuple[bytes, mime.Entity]:
     """The content of an encrypted message of this type, as a MIME entity.
 
     Raises:
         DataNotOpened: it is noise, as one of 256 wrong keys gives.
     """
-    if kind != messages.DATA:  # a signature without a MIME entity around it
-        content = wrap_message(messages.wrap(content, kind), b"signed-data")
+    if content_type != messages.DATA:  # a signed message without a MIME entity around it
+        content = wrap_message(messages.wrap(content, content_type), b"signed-data")
     entity = mime.read(content)
     if mime.describes(entity, content):
         return content, entity
+
     if not mime.is_text(content[:_LOOKED_AT]):
         raise DataNotOpened(content_ciphers.NOT_OPENED)
     if not mime.looks_like_entity(content):
-        content = (b"\r\n" if b"\r\n" in content[:1000] else b"\n") + content
+        empty_header = b"\r\n" if b"\r\n" in content[:1000] else b"\n"
+        content = empty_header + content
     return content, mime.read(content)
 
 
-def wrap_message(message: bytes, kind: bytes) -> bytes:
+def wrap_message(message: bytes, smime_type: bytes) -> bytes:
     """A message as an entity of this ``smime-type``."""
-    head = b'Content-Type: application/pkcs7-mime; smime-type=%s; name="smime.p7m"\r\n' % kind
-    encoded = base64.encodebytes(message).replace(b"\n", b"\r\n")
-    return head + b"Content-Transfer-Encoding: base64\r\n\r\n" + encoded
+    type_field = b'Content-Type: application/pkcs7-mime; smime-type=%s; name="smime.p7m"\r\n' % smime_type
+    body = base64.encodebytes(message).replace(b"\n", b"\r\n")
+    return type_field + b"Content-Transfer-Encoding: base64\r\n\r\n" + body
 
 
 def wrap_text(text: bytes) -> bytes:
@@ -52,7 +55,9 @@ def wrap_text(text: bytes) -> bytes:
     return b"Content-Type: text/plain\r\n\r\n" + text
 
 
-def join(outer: mime.Entity, inner: bytes, others: Sequence[bytes] = (), inside: mime.Entity | None = None) -> bytes:
+def join(
+    outer: mime.Entity, decrypted: bytes, extra_parts: Sequence[bytes] = (), inner: mime.Entity | None = None
+) -> bytes:
     """The decrypted entity, below those fields of the outer one that still hold.
 
     Args:
@@ -61,29 +66,39 @@ def join(outer: mime.Entity, inner: bytes, others: Sequence[bytes] = (), inside:
         others: entities that stood beside the message, and come behind it.
         inside: ``inner``, read.
     """
-    inside = inside or mime.read(inner)
-    if others:
-        inner = _put_together([inner, *others], inside)
-        inside = mime.read(inner)
-    own = {field.name for field in inside.fields}
-    line_end = b"\r\n" if inner[: len(inside.header) + 2].endswith(b"\r\n") else b"\n"
-    lines = b"".join(
-        field.lines
-        for field in outer.fields
-        if not field.name.startswith(b"content-") and (field.name not in own or field.name == b"received")
-    )
-    if lines and not lines.endswith(b"\n"):
-        lines += line_end
-    return lines.replace(b"\r\n", b"\n").replace(b"\n", line_end) + inner
+    if inner is None:
+        inner = mime.read(decrypted)
+    if extra_parts:
+        decrypted = _put_together([decrypted, *extra_parts], inner)
+        inner = mime.read(decrypted)
+
+    inner_names = {field.name for field in inner.fields}
+    kept_fields = []
+    for field in outer.fields:
+        if field.name.startswith(b"content-"):
+            continue
+        if field.name not in inner_names or field.name == b"received":
+            kept_fields.append(field.lines)
+    header = b"".join(kept_fields)
+
+    # The kept fields get the same line endings as the decrypted entity.
+    line_ending = b"\n"
+    if decrypted[: len(inner.header) + 2].endswith(b"\r\n"):
+        line_ending = b"\r\n"
+    if header and not header.endswith(b"\n"):
+        header += line_ending
+    return header.replace(b"\r\n", b"\n").replace(b"\n", line_ending) + decrypted
 
 
-def _put_together(parts: Sequence[bytes], first: mime.Entity) -> bytes:
+def _put_together(parts: Sequence[bytes], first_entity: mime.Entity) -> bytes:
     """An entity of several parts, with those fields of the first that are about the mail."""
-    fields = b"".join(field.lines for field in first.fields if not field.name.startswith(b"content-"))
-    fields = fields.replace(b"\r\n", b"\n").replace(b"\n", b"\r\n")
+    header = b"".join(field.lines for field in first_entity.fields if not field.name.startswith(b"content-"))
+    header = header.replace(b"\r\n", b"\n").replace(b"\n", b"\r\n")
     # No part has this line: it is made of all of them.
     boundary = b"=_" + hashlib.sha256(b"".join(parts)).hexdigest()[:32].encode()
-    lines = [fields, b'Content-Type: multipart/mixed; boundary="%s"\r\n\r\n' % boundary]
+
+    pieces = [header, b'Content-Type: multipart/mixed; boundary="%s"\r\n\r\n' % boundary]
     for part in parts:
-        lines += [b"--%s\r\n" % boundary, part, b"\r\n"]
-    return b"".join([*lines, b"--%s--\r\n" % boundary])
+        pieces += [b"--%s\r\n" % boundary, part, b"\r\n"]
+    pieces.append(b"--%s--\r\n" % boundary)
+    return b"".join(pieces)

@@ -27,6 +27,7 @@ _PKCS7 = (b"application/pkcs7-mime", b"application/x-pkcs7-mime")
 #: Of these only an encrypted content counts: a detached signature, and what else stands for itself.
 _SIGNATURES = (b"application/pkcs7-signature", b"application/x-pkcs7-signature")
 _NAMES = (b".p7m", b".p7z")
+#: How many of a part's first bytes are examined.
 _LOOKED_AT = 1024
 _NOT_SPACE = re.compile(rb"\S")
 #: How these begin: DER, base64 of it, PEM, quoted-printable; base64 of PEM, and of base64. In front of base64 may be
@@ -55,6 +56,7 @@ def classify(data: bytes, end: int, entity: mime.Entity) -> str:
     Raises:
         DataUnsupported: it is encrypted in a way that is not read.
     """
+    # By the declared media type.
     if entity.kind in _PKCS7:
         return MESSAGE
     if entity.kind in _MAILS:
@@ -64,25 +66,56 @@ def classify(data: bytes, end: int, entity: mime.Entity) -> str:
             "it is one part of a split message: save all parts, join them in order with sed -s '1,/^\\r*$/d' 1.eml "
             "2.eml >whole.eml, and use the result as the source"
         )
-    first = _NOT_SPACE.search(data, entity.body, end)
-    if first is not None and containers.may_begin(data, first.start(), b"64" in entity.header):
-        head = data[first.start() : min(end, first.start() + _LOOKED_AT)]
-        if containers.recognise(mime.decode_leniently(head, mime.encoding_of(entity))):
+
+    # By the first bytes of the body. Cheap tests come first, so that most parts are never decoded.
+    first_character = _NOT_SPACE.search(data, entity.body, end)
+    if first_character is not None:
+        start = first_character.start()
+        first_byte = first_character[0]
+        may_be_base64 = b"64" in entity.header
+        if containers.may_begin(data, start, may_be_base64) and _is_container(data, start, end, entity):
             return CONTAINER
-    if first is not None and (first[0] in _FIRST or (b"64" in entity.header and not first[0].isalnum())):
-        head = _read_beginning(data[first.start() : min(end, first.start() + _LOOKED_AT)], entity)
-        if head.startswith(b"-----BEGIN PGP MESSAGE"):
-            containers.refuse(containers.OPENPGP)
-        match = _BEGIN.match(head)
-        if match is not None and (match[1] != b"\x02" or entity.kind not in _SIGNATURES):
+        may_be_message = first_byte in _FIRST or (may_be_base64 and not first_byte.isalnum())
+        if may_be_message and _is_cms_body(data, start, end, entity):
             return MESSAGE
+
+    # By the file name.
     header = entity.header.lower()
-    for name in mime.read_file_names(entity) if b"name" in header and _MAY_NAME.search(header) else ():
-        if name.endswith(_NAMES):
-            return MESSAGE
-        if name.endswith(b".eml"):
-            return MAIL
-    return LATE_HEADER if mime.find_late_header(entity, data, end) >= 0 else ""
+    if b"name" in header and _MAY_NAME.search(header):
+        for name in mime.read_file_names(entity):
+            if name.endswith(_NAMES):
+                return MESSAGE
+            if name.endswith(b".eml"):
+                return MAIL
+
+    if mime.find_late_header(entity, data, end) >= 0:
+        return LATE_HEADER
+    return ""
+
+
+def _is_container(data: bytes, start: int, end: int, entity: mime.Entity) -> bool:
+    """Return whether the MIME body between two offsets starts like a container format, such as TNEF or ZIP."""
+    sample = data[start : min(end, start + _LOOKED_AT)]
+    decoded = mime.decode_leniently(sample, mime.encoding_of(entity))
+    return bool(containers.recognise(decoded))
+
+
+def _is_cms_body(data: bytes, start: int, end: int, entity: mime.Entity) -> bool:
+    """Return whether the MIME body between two offsets starts like a CMS message other than a detached signature.
+
+    Raises:
+        DataUnsupported: The body is an ASCII-armored OpenPGP message.
+    """
+    sample = data[start : min(end, start + _LOOKED_AT)]
+    decoded = _read_beginning(sample, entity)
+    if decoded.startswith(b"-----BEGIN PGP MESSAGE"):
+        containers.refuse(containers.OPENPGP)
+
+    match = _BEGIN.match(decoded)
+    if match is None:
+        return False
+    is_only_signature = match[1] == b"\x02" and entity.kind in _SIGNATURES
+    return not is_only_signature
 
 
 def require_plain_text(body: bytes, encoding: bytes) -> None:
@@ -90,7 +123,10 @@ def require_plain_text(body: bytes, encoding: bytes) -> None:
 
     That is in base64 twice, so the last look at the whole mail (``encrypted_marks``) does not see it.
     """
-    if encoding != b"base64" or not mime.is_text(mime.decode_leniently(body[:_LOOKED_AT], encoding)):
+    if encoding != b"base64":
+        return
+    sample = mime.decode_leniently(body[:_LOOKED_AT], encoding)
+    if not mime.is_text(sample):
         return
     if encrypted_marks.count_encrypted(mime.decode_leniently(body, encoding)):
         raise DataUnsupported("an attachment has encrypted content: save it separately and use that file as the source")
@@ -103,16 +139,19 @@ def is_message(content: bytes) -> bool:
 
 def is_signature(entity: mime.Entity) -> bool:
     """Whether a part calls itself a detached signature."""
-    return entity.kind in (*_SIGNATURES, b"application/pgp-signature")
+    return entity.kind in _SIGNATURES or entity.kind == b"application/pgp-signature"
 
 
-def _read_beginning(head: bytes, entity: mime.Entity) -> bytes:
+def _read_beginning(sample: bytes, entity: mime.Entity) -> bytes:
     """The first bytes of a part without its encodings."""
     encoding = mime.encoding_of(entity)
     if encoding == b"base64":
-        head = mime.decode_leniently(head, b"base64").lstrip()
+        sample = mime.decode_leniently(sample, b"base64").lstrip()
     elif encoding == b"quoted-printable":
-        head = binascii.a2b_qp(head).lstrip()
-    if head.startswith(b"-----BEGIN ") and not head.startswith(b"-----BEGIN PGP"):
-        head = head.partition(b"\n")[2]
-    return mime.decode_leniently(head[:256], b"base64") if head[:1] == b"M" else head
+        sample = binascii.a2b_qp(sample).lstrip()
+
+    if sample.startswith(b"-----BEGIN ") and not sample.startswith(b"-----BEGIN PGP"):
+        _begin_line, _newline, sample = sample.partition(b"\n")
+    if sample[:1] == b"M":  # the base64 of an ASN.1 SEQUENCE
+        return mime.decode_leniently(sample[:256], b"base64")
+    return sample

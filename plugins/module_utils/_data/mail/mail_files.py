@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 LARGEST = 96 << 20
 #: The size of the mail, in bytes, is in the first line of an .emlx; a property list comes behind the mail.
 _EMLX = re.compile(rb"[ \t]*(\d{1,10})[ \t]*\r?\n(?=[!-9;-~]+[ \t]*:)")
+#: The MIME header for the bare CMS message from a winmail.dat.
 _IN_TNEF = b"Content-Type: application/pkcs7-mime\r\nContent-Transfer-Encoding: binary\r\n\r\n"
 
 
@@ -52,38 +53,50 @@ def begins_emlx(data: bytes) -> bool:
 
 def unwrap_emlx(data: bytes) -> bytes:
     """The message in an .emlx file. Other content, and a truncated file, is returned unchanged."""
-    match = _EMLX.match(data)
-    if match is None or match.end() + int(match[1]) > len(data):
+    size_line = _EMLX.match(data)
+    if size_line is None:
         return data
-    return data[match.end() : match.end() + int(match[1])]
+    end = size_line.end() + int(size_line[1])
+    if end > len(data):
+        return data
+    return data[size_line.end() : end]
 
 
 def _recover(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> Mail:
-    kind = containers.recognise(data)
-    if kind in compression.KINDS and not is_compressed:
-        plain, is_whole = compression.decompress(kind, data, LARGEST)
-        if not is_whole:
+    container_format = containers.recognise(data)
+    if container_format in compression.KINDS and not is_compressed:
+        decompressed, is_complete = compression.decompress(container_format, data, LARGEST)
+        if not is_complete:
             raise DataTooLarge(f"the message is larger than {LARGEST >> 20} MiB and was not examined")
-        mail = _recover(plain, keys, is_compressed=True)
-        mail.content = None if mail.content is None else compression.compress(kind, mail.content)
-        return mail
+        result = _recover(decompressed, keys, is_compressed=True)
+        if result.content is not None:
+            result.content = compression.compress(container_format, result.content)
+        return result
+
     if begins_utf16(data):
         return _recover(read_text(data), keys, is_compressed)
-    containers.refuse(kind, data)
-    if kind:
-        message = containers.read_inside(kind, data)
+
+    containers.refuse(container_format, data)
+    if container_format:
+        message = containers.read_inside(container_format, data)
         if message is None:
             return Mail()
-        return smime.recover(_IN_TNEF + message if kind == containers.TNEF else message, keys)
-    match = _EMLX.match(data)
-    return smime.recover(data, keys) if match is None else _recover_emlx(data, match, keys)
+        if container_format == containers.TNEF:
+            message = _IN_TNEF + message
+        return smime.recover(message, keys)
+
+    size_line = _EMLX.match(data)
+    if size_line is not None:
+        return _recover_emlx(data, size_line, keys)
+    return smime.recover(data, keys)
 
 
-def _recover_emlx(data: bytes, match: re.Match[bytes], keys: Sequence[Decryptor]) -> Mail:
-    end = match.end() + int(match[1])
+def _recover_emlx(data: bytes, size_line: re.Match[bytes], keys: Sequence[Decryptor]) -> Mail:
+    end = size_line.end() + int(size_line[1])
     if end > len(data):
         raise DataDamaged("the .emlx file is shorter than its first line says")
-    mail = smime.recover(data[match.end() : end], keys)
-    if mail.content is not None:
-        mail.content = b"%-10d\n" % len(mail.content) + mail.content + data[end:]
-    return mail
+
+    result = smime.recover(data[size_line.end() : end], keys)
+    if result.content is not None:
+        result.content = b"%-10d\n" % len(result.content) + result.content + data[end:]
+    return result

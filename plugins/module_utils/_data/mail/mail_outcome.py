@@ -12,11 +12,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 
 
-def describe_large(name: str, most: int, is_encrypted: bool, offset: int = -1) -> Item:
+def describe_large(name: str, max_size: int, is_encrypted: bool, offset: int = -1) -> Item:
     """A mail that is too large to be taken apart, and is copied; ``most`` is the size up to which none is."""
     if not is_encrypted:
         return Item(name, KEPT, offset=offset)
-    detail = f"the message is larger than {most >> 20} MiB and has encrypted content"
+    detail = f"the message is larger than {max_size >> 20} MiB and has encrypted content"
     return Item(name, FAILED, "DataTooLarge", detail, offset=offset)
 
 
@@ -43,11 +43,17 @@ class Mail:
     @property
     def error(self) -> KeyopsError | None:
         """The first of them."""
-        return self.errors[0] if self.errors else None
+        if not self.errors:
+            return None
+        return self.errors[0]
 
     def item(self, name: str, offset: int = -1) -> Item:
         """As an item of a source."""
-        reason, detail = (type(self.error).__name__, str(self.error)) if self.error else ("", "")
+        reason = ""
+        detail = ""
+        if self.error:
+            reason = type(self.error).__name__
+            detail = str(self.error)
         if len(self.errors) > 1:
             detail += f" (and {len(self.errors) - 1} more parts of the message that were not decrypted)"
         return Item(name, self.status, reason, detail, self.key_ids, self.message_id, offset, self.signers)

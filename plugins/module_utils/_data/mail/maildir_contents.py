@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 #: Folders with mails, and the lists of folders and keywords.
 MAILS = ("cur", "new")
+#: The files that mark a subfolder, and that list subscribed folders and keywords.
 LISTS = ("maildirfolder", "subscriptions", "dovecot-keywords")
 #: Dovecot's and Courier's, and the file of a quota.
 _NOTES = re.compile(r"dovecot[.-](index|list|map|mailbox|uid|acl)|courier(imap|pop3d)|maildirsize$")
@@ -52,8 +53,8 @@ class Mail:
 
 def is_maildir(path: str) -> bool:
     """Whether a folder is a Maildir; one in which a folder happens to be called ``new`` is none."""
-    there = {part for part in (*MAILS, "tmp") if os.path.isdir(os.path.join(path, part))}
-    return "cur" in there or there == {"new", "tmp"}
+    present = {name for name in (*MAILS, "tmp") if os.path.isdir(os.path.join(path, name))}
+    return "cur" in present or present == {"new", "tmp"}
 
 
 def list_mails(path: str) -> Iterator[Mail]:
@@ -72,9 +73,13 @@ def list_others(path: str) -> Iterator[folder_contents.File]:
         FileError: a folder cannot be read.
     """
     for file in folder_contents.list_files(path):
-        *folders, name = file.path.split("/")
-        is_mail = file.is_regular and folders[-1:] in ([part] for part in MAILS) and not name.startswith(".")
-        if not (is_mail or name in LISTS or any(map(_NOTES.match, (*folders, name)))):
+        components = file.path.split("/")
+        name = components[-1]
+        is_in_mail_directory = len(components) > 1 and components[-2] in MAILS
+        is_mail = file.is_regular and is_in_mail_directory and not name.startswith(".")
+        if is_mail or name in LISTS:
+            continue
+        if not any(_NOTES.match(component) for component in components):
             yield file
 
 
@@ -84,44 +89,47 @@ def take_fingerprint(path: str) -> FileState:
     Raises:
         FileError: a folder cannot be read.
     """
-    total = count = 0
     mails = ((mail.base, mail.size, mail.mtime) for mail in list_mails(path))
-    others = ((file.path, file.size, file.mtime) for file in list_others(path))
-    for name, size, mtime in itertools.chain(mails, others):
-        text = f"{name}\0{size}\0{mtime}"
-        total += int.from_bytes(hashlib.sha256(text.encode("utf-8", "surrogateescape")).digest(), "big")
+    other_files = ((file.path, file.size, file.mtime) for file in list_others(path))
+
+    digest_sum = 0  # a sum does not depend on the order of the files
+    count = 0
+    for name, size, mtime in itertools.chain(mails, other_files):
+        description = f"{name}\0{size}\0{mtime}".encode("utf-8", "surrogateescape")
+        digest_sum += int.from_bytes(hashlib.sha256(description).digest(), "big")
         count += 1
-    return {"size": count, "mtime": f"{total % 2**256:064x}"}
+    return {"size": count, "mtime": f"{digest_sum % 2**256:064x}"}
 
 
-def folders_of(path: str, below: str = "", depth: int = 0) -> Iterator[str]:
+def folders_of(path: str, folder: str = "", depth: int = 0) -> Iterator[str]:
     """Folders with mails, as paths below the Maildir; "" is the Maildir itself."""
     if depth > _DEEPEST:
         raise FileError(f"{path}: its folders are nested too deeply for a Maildir")
-    with _listed(os.path.join(path, below)) as entries:
+    with _listed(os.path.join(path, folder)) as entries:
         names = sorted(entry.name for entry in entries if entry.is_dir(follow_symlinks=False))
-    if any(part in names for part in MAILS):
-        yield below
+
+    if any(subdirectory in names for subdirectory in MAILS):
+        yield folder
     for name in names:
         if name not in (*MAILS, "tmp"):
-            yield from folders_of(path, os.path.join(below, name), depth + 1)
+            yield from folders_of(path, os.path.join(folder, name), depth + 1)
 
 
 def mails_of(path: str, folders: Iterable[str]) -> Iterator[Mail]:
     for folder in folders:
-        for part in MAILS:
-            with contextlib.suppress(FileMissing), _listed(os.path.join(path, folder, part)) as entries:
+        for subdirectory in MAILS:
+            with contextlib.suppress(FileMissing), _listed(os.path.join(path, folder, subdirectory)) as entries:
                 for entry in entries:
                     if not entry.name.startswith(".") and entry.is_file(follow_symlinks=False):
                         status = entry.stat(follow_symlinks=False)
-                        yield Mail(folder, part, entry.name, status.st_size, status.st_mtime_ns)
+                        yield Mail(folder, subdirectory, entry.name, status.st_size, status.st_mtime_ns)
 
 
 @contextlib.contextmanager
 def _listed(path: str) -> Iterator[Iterator[os.DirEntry[str]]]:
-    with safe_directories.opened(path) as folder:
+    with safe_directories.opened(path) as directory:
         try:
-            descriptor = os.open(".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=folder)
+            descriptor = os.open(".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=directory)
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
         try:

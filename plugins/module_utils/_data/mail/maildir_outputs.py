@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 class EarlierMails:
     """The mails that earlier runs wrote, for all processes of a run."""
 
-    def __init__(self, src: str, written: Iterable[tuple[str, str]] = (), bases: Iterable[str] = ()) -> None:
+    def __init__(self, src: str, existing: Iterable[tuple[str, str]] = (), source_names: Iterable[str] = ()) -> None:
         """
         Args:
             src: the Maildir that is read.
@@ -27,26 +27,33 @@ class EarlierMails:
         """
         self._src = src
         self._paths: dict[str, list[str]] = {}
-        for base, path in written:
-            self._paths.setdefault(base, []).append(path)
-        self._shared = _find_shared(bases) if self._paths else set()
+        for base_name, path in existing:
+            self._paths.setdefault(base_name, []).append(path)
 
-    def places_of(self, base: str, path: str) -> list[str]:
+        self._shared: set[int] = set()
+        if self._paths:
+            self._shared = _find_shared(source_names)
+
+    def places_of(self, base_name: str, path: str) -> list[str]:
         """Where a mail may be: under its own path, or as a reader renamed it."""
-        paths = self._paths.get(base, [])
-        if path in paths:
+        candidates = self._paths.get(base_name, [])
+        if path in candidates:
             return [path]
-        return [place for place in paths if not os.path.lexists(os.path.join(self._src, place))]
+        return [candidate for candidate in candidates if not os.path.lexists(os.path.join(self._src, candidate))]
 
-    def may_be_another(self, base: str, path: str, places: Sequence[str]) -> bool:
+    def may_be_another(self, base_name: str, path: str, existing_paths: Sequence[str]) -> bool:
         """Whether what is at these places may be another mail of the same name."""
-        return path not in places and hash(base) in self._shared
+        return path not in existing_paths and hash(base_name) in self._shared
 
 
-def _find_shared(bases: Iterable[str]) -> set[int]:
+def _find_shared(names: Iterable[str]) -> set[int]:
     """Hashes, since there may be millions: with two names of one hash a mail is written once more, and none is lost."""
-    seen: set[int] = set()
-    shared: set[int] = set()
-    for base in bases:
-        (shared if hash(base) in seen else seen).add(hash(base))
-    return shared
+    all_hashes: set[int] = set()
+    repeated_hashes: set[int] = set()
+    for name in names:
+        name_hash = hash(name)
+        if name_hash in all_hashes:
+            repeated_hashes.add(name_hash)
+        else:
+            all_hashes.add(name_hash)
+    return repeated_hashes

@@ -19,9 +19,12 @@ import os
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encrypted_marks, process_pool
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    encrypted_marks,
+    process_pool,
+    streamed_output,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Item, Tally
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_outcome, smime
@@ -32,6 +35,7 @@ LARGEST = 96 << 20
 _FROM = b"From "
 #: A line may end with CR, LF or both; some programs put a quoted line of their own behind the first one.
 _FIRST_LINES = rb"From [^\r\n]*(?:\r*\n|\r)(?:>From [^\r\n]*(?:\r*\n|\r))*"
+#: A separator that is followed by the name of a header field.
 _BEGIN = re.compile(_FIRST_LINES + rb"[!-9;-~]+[ \t]*:")
 #: In front of the first mail of a file there may be more: a byte-order mark, blank lines, a quotation mark.
 _IN_FRONT = re.compile(rb"(?:\xef\xbb\xbf)?[ \t\r\n]*(?=>?From )>?")
@@ -60,7 +64,12 @@ class _Done:
 
 
 def recover(
-    file: int, size: int, keys: Sequence[Decryptor], output: Any, tally: Tally, progress: Callable[[int], object]
+    descriptor: int,
+    size: int,
+    keys: Sequence[Decryptor],
+    output: streamed_output.Nowhere,
+    tally: Tally,
+    progress: Callable[[int], object],
 ) -> None:
     """Decrypt the mails of an open mailbox.
 
@@ -76,92 +85,115 @@ def recover(
         FileError: the disk is full, or the mailbox changed.
         HostError, TokenError: a process or a token failed.
     """
-    count = process_pool.count_processes_for(keys)
+    process_count = process_pool.count_processes_for(keys)
+    batches = process_pool.make_batches(find_places(descriptor, size))
 
-    def work(batch: list[Place]) -> list[_Done]:
-        return [_recover_mail(file, place, keys) for place in batch]
+    def decrypt_batch(batch: list[Place]) -> list[_Done]:
+        return [_recover_mail(descriptor, span, keys) for span in batch]
 
-    start = 0  # of what is copied as it is
-    for batch in process_pool.work_in_order(work, process_pool.make_batches(find_places(file, size)), count):
-        for done in batch:
-            tally.add(done.item, done.place.size, done.place.size if done.content is None else len(done.content))
-            if done.content is not None:
-                output.copy(file, start, done.place.offset - start)
-                output.write(done.content)
-                start = done.place.offset + done.place.size
-        progress(batch[-1].place.offset + batch[-1].place.size)
-    output.copy(file, start, size - start)
+    copy_from = 0  # the start of the unchanged emails that have not been copied yet
+    results: list[_Done]
+    for results in process_pool.work_in_order(decrypt_batch, batches, process_count):
+        for result in results:
+            span = result.place
+            if result.content is None:
+                tally.add(result.item, span.size, span.size)
+                continue
+            tally.add(result.item, span.size, len(result.content))
+            output.copy(descriptor, copy_from, span.offset - copy_from)
+            output.write(result.content)
+            copy_from = span.offset + span.size
+
+        last_span = results[-1].place
+        progress(last_span.offset + last_span.size)
+    output.copy(descriptor, copy_from, size - copy_from)
 
 
-def begins_mailbox(begin: bytes) -> bool:
+def begins_mailbox(first_bytes: bytes) -> bool:
     """Whether a file that begins so is a mailbox."""
-    return _IN_FRONT.match(begin) is not None
+    return _IN_FRONT.match(first_bytes) is not None
 
 
 def quote(content: bytes) -> bytes:
     """Text in which no line begins a mail."""
-    return _QUOTED.sub(rb">\1", content) if b"From " in content else content
+    if b"From " not in content:
+        return content
+    return _QUOTED.sub(rb">\1", content)
 
 
-def find_places(file: int, size: int) -> Iterator[Place]:
+def find_places(descriptor: int, size: int) -> Iterator[Place]:
     """The mails of an open mailbox."""
-    number = 0
-    begin = 0
-    match = _IN_FRONT.match(os.pread(file, _LONGEST, 0))
-    first = match.end() if match else 0
-    for offset in _find_beginnings(file, size):
-        if offset > first:
-            yield Place(number + 1, begin, offset - begin)
+    prefix = _IN_FRONT.match(os.pread(descriptor, _LONGEST, 0))
+    first_separator = prefix.end() if prefix else 0
+
+    number = 1
+    start = 0
+    for offset in _find_beginnings(descriptor, size):
+        if offset > first_separator:
+            yield Place(number, start, offset - start)
             number += 1
-            begin = offset
+            start = offset
     if size:
-        yield Place(number + 1, begin, size - begin)
+        yield Place(number, start, size - start)
 
 
-def _find_beginnings(file: int, size: int) -> Iterator[int]:
+def _find_beginnings(descriptor: int, size: int) -> Iterator[int]:
     """The offsets at which mails begin, but for the first byte of the file."""
-    kept, base = b"", 0  # the end of what was read before, and the offset at which it begins
-    place = 0
-    while place < size:
-        chunk = os.pread(file, min(_CHUNK, size - place), place)
+    carried_over = b""  # the end of the previous chunk
+    data_offset = 0  # the file offset of its first byte
+    read_offset = 0
+    while read_offset < size:
+        chunk = os.pread(descriptor, min(_CHUNK, size - read_offset), read_offset)
         if not chunk:
             return
-        place += len(chunk)
-        data = kept + chunk
-        # What may begin a mail is looked at when all of it is read; at the end it waits for the next piece.
-        limit = len(data) if place >= size else max(0, len(data) - _LONGEST)
-        begin = data.find(_FROM, 1, limit)
-        while begin >= 0:
-            if data[begin - 1] in b"\r\n" and _BEGIN.match(data, begin, begin + _LONGEST):
-                yield base + begin
-            begin = data.find(_FROM, begin + 1, limit)
+        read_offset += len(chunk)
+        data = carried_over + chunk
+
+        # A separator near the end of the chunk may be incomplete, so it is examined with the next chunk.
+        limit = len(data)
+        if read_offset < size:
+            limit = max(0, len(data) - _LONGEST)
+        position = data.find(_FROM, 1, limit)
+        while position >= 0:
+            if data[position - 1] in b"\r\n" and _BEGIN.match(data, position, position + _LONGEST):
+                yield data_offset + position
+            position = data.find(_FROM, position + 1, limit)
+
         # One byte more shows whether a line begins there.
         cut = max(0, limit - len(_FROM))
-        kept = data[cut:]
-        base = base + cut
+        carried_over = data[cut:]
+        data_offset += cut
 
 
-def _recover_mail(file: int, place: Place, keys: Sequence[Decryptor]) -> _Done:
-    if place.size > LARGEST:
-        is_encrypted = encrypted_marks.count_in_file(file, place.offset, place.size) > 0
-        return _Done(place, mail_outcome.describe_large(str(place.number), LARGEST, is_encrypted, place.offset))
-    data = _read(file, place)
+def _recover_mail(descriptor: int, span: Place, keys: Sequence[Decryptor]) -> _Done:
+    if span.size > LARGEST:
+        is_encrypted = encrypted_marks.count_in_file(descriptor, span.offset, span.size) > 0
+        return _Done(span, mail_outcome.describe_large(str(span.number), LARGEST, is_encrypted, span.offset))
+
+    data = _read(descriptor, span)
     match = _FROM_LINES.match(data)
-    begin = match.end() if match else 0
-    end = max(begin, len(data) - _count_blank_line(data))
-    mail = smime.recover(data[begin:end], keys, quote)
-    item = mail.item(str(place.number), place.offset)
+    start = match.end() if match else 0
+    end = max(start, len(data) - _count_blank_line(data))
+    mail = smime.recover(data[start:end], keys, quote)
+    item = mail.item(str(span.number), span.offset)
     if mail.content is None:
-        return _Done(place, item)
-    line_end = b"" if mail.content.endswith(b"\n") else b"\n"
-    first = data[: begin - 1] + b"\n" if data[begin - 1 : begin] == b"\r" else data[:begin]
-    return _Done(place, item, b"".join((first, mail.content, line_end, data[end:] or b"\n")))
+        return _Done(span, item)
+
+    separator = data[:start]
+    if separator.endswith(b"\r"):
+        separator = separator[:-1] + b"\n"
+    pieces = [separator, mail.content]
+    if not mail.content.endswith(b"\n"):
+        pieces.append(b"\n")
+    blank_line = data[end:] or b"\n"
+    pieces.append(blank_line)
+    return _Done(span, item, b"".join(pieces))
 
 
-def _read(file: int, place: Place) -> bytes:
-    data = os.pread(file, place.size, place.offset)
-    while len(data) < place.size:  # a read gives at most 2 GiB
-        more = os.pread(file, place.size - len(data), place.offset + len(data))
+def _read(descriptor: int, span: Place) -> bytes:
+    data = os.pread(descriptor, span.size, span.offset)
+    while len(data) < span.size:  # one read returns at most 2 GiB
+        more = os.pread(descriptor, span.size - len(data), span.offset + len(data))
         if not more:
             break
         data += more
@@ -172,4 +204,6 @@ def _count_blank_line(data: bytes) -> int:
     """Bytes of the blank line that ends a mail; it is the mailbox's."""
     if data.endswith(b"\n\r\n"):
         return 2
-    return 1 if data.endswith((b"\n\n", b"\r\r")) else 0
+    if data.endswith((b"\n\n", b"\r\r")):
+        return 1
+    return 0

@@ -11,9 +11,9 @@ that it can stay in the mail when the message gives way to what was encrypted in
 from __future__ import annotations
 
 import re
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged
 
@@ -23,21 +23,27 @@ _PEM_END = re.compile(rb"-----END [A-Z0-9 #]{1,40}-----")
 _LINE = re.compile(rb"[^\n]*\n?")
 
 
-def read(body: bytes, encoding: bytes) -> tuple[Any, bytes]:
+def read(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
     """The message, and the rest of the body without blank space around it.
 
     Raises:
         DataDamaged: the base64 of the message is cut off or altered, or it is no message.
     """
     content = _decode(body, encoding)
-    if content[:1] == b"\x30":
+    if content[:1] == b"\x30":  # DER or BER
         size = _measure(content)
-        rest = _find_rest(body, size) if encoding == b"base64" else content[size:].strip()
-        return (content if len(content) < _SMALL else memoryview(content)), rest
+        extra_text = _find_rest(body, size) if encoding == b"base64" else content[size:].strip()
+        if len(content) < _SMALL:
+            return content, extra_text
+        return memoryview(content), extra_text
+
     # Base64 without a field that says so, or PEM; it may be encoded once more.
     message = messages.remove_armor(content)
-    end = _PEM_END.search(content) if messages.looks_like_pem(content[:4096]) else None
-    return message, content[end.end() :].strip() if end else _find_rest(content, _measure(message))
+    if messages.looks_like_pem(content[:4096]):
+        end_line = _PEM_END.search(content)
+        if end_line:
+            return message, content[end_line.end() :].strip()
+    return message, _find_rest(content, _measure(message))
 
 
 def _decode(body: bytes, encoding: bytes) -> bytes:
@@ -51,35 +57,43 @@ def _decode(body: bytes, encoding: bytes) -> bytes:
         raise DataDamaged("the message's base64 is truncated or altered") from error
 
 
-def _measure(message: Any) -> int:
+def _measure(data: Buffer) -> int:
     """The bytes of the message itself."""
-    return ber_walk.read_element(message, 0, len(message))[3]
+    _tag, _start, _stop, end = ber_walk.read_element(data, 0, len(data))
+    return end
 
 
-def _find_rest(body: bytes, size: int) -> bytes:
+def _find_rest(body: bytes, message_size: int) -> bytes:
     """What stands in front of the base64 of so many bytes, and behind it."""
-    digits = -(-size * 8 // 6)
-    length = len(body) - body.count(b"\n") - body.count(b"\r")
-    if length == digits + -digits % 4:  # nothing but the message, as nearly always
+    digits_left = -(-message_size * 8 // 6)  # rounded up
+    padding_size = -digits_left % 4
+    character_count = len(body) - body.count(b"\n") - body.count(b"\r")
+    if character_count == digits_left + padding_size:  # nearly always, the body is only the message
         return b""
-    place = 0
-    others = list[bytes]()
-    while digits > 0 and place < len(body):
-        match = _LINE.match(body, place)
+
+    offset = 0
+    extra_lines: list[bytes] = []
+    while digits_left > 0 and offset < len(body):
+        match = _LINE.match(body, offset)
         line = match[0] if match else b""
-        count = len(line.translate(None, mime.NOT_BASE64))
-        if count > digits:
-            return b"\n".join([*others, _cut(line, digits) + body[place + len(line) :]]).strip()
-        others += [line.strip()] if not count and line.strip() else []
-        digits -= count
-        place += len(line)
-    return b"\n".join([*others, body[place:].lstrip(b"= \t\r\n")]).strip()
+        offset += len(line)
+        digit_count = len(line.translate(None, mime.NOT_BASE64))
+        if digit_count > digits_left:  # the message stops within this line
+            extra_lines.append(_cut(line, digits_left) + body[offset:])
+            return b"\n".join(extra_lines).strip()
+        if not digit_count and line.strip():
+            extra_lines.append(line.strip())
+        digits_left -= digit_count
+
+    extra_lines.append(body[offset:].lstrip(b"= \t\r\n"))
+    return b"\n".join(extra_lines).strip()
 
 
-def _cut(line: bytes, digits: int) -> bytes:
+def _cut(line: bytes, digit_count: int) -> bytes:
     """A line behind so many digits, and the padding behind these."""
-    place = 0
-    while digits:
-        digits -= line[place : place + 1].translate(None, mime.NOT_BASE64) != b""
-        place += 1
-    return line[place:].lstrip(b"=")
+    offset = 0
+    while digit_count:
+        if line[offset : offset + 1].translate(None, mime.NOT_BASE64):  # it is a digit
+            digit_count -= 1
+        offset += 1
+    return line[offset:].lstrip(b"=")

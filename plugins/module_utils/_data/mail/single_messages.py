@@ -47,16 +47,22 @@ def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | No
         keys: to decrypt with.
         refusal: why it cannot be decrypted, when that is known.
     """
-    before: streamed_output.FileState = {}
+    source_state: streamed_output.FileState = {}
     try:
-        before = streamed_output.read_state_at(source.src) or {}
+        source_state = streamed_output.read_state_at(source.src) or {}
         data = safe_files.read_file(source.src, LARGEST)
     except KeyopsError as error:
-        return Single(source, describe_failure(error), before)
+        return Single(source, describe_failure(error), source_state)
+
     if source.dest.lower().endswith(".eml"):
         data = mail_files.unwrap_emlx(data)
-    item, content = (describe_failure(refusal), None) if refusal else decrypt(data, source.kind, keys)
-    return Single(source, item, before, data if content is None else content)
+    if refusal:
+        return Single(source, describe_failure(refusal), source_state, data)
+
+    item, content = decrypt(data, source.kind, keys)
+    if content is None:
+        content = data
+    return Single(source, item, source_state, content)
 
 
 def decrypt(data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, bytes | None]:
@@ -70,11 +76,15 @@ def decrypt(data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, by
     if kind != "cms":
         mail = mail_files.recover(data, keys)
         return mail.item(""), mail.content
+
     try:
-        opened = messages.decrypt(messages.remove_armor(data), keys)
+        decrypted = messages.decrypt(messages.remove_armor(data), keys)
     except KeyopsError as error:
         return describe_failure(error), None
-    content = messages.wrap(opened.content, opened.content_type)
-    leftover = encrypted_marks.find_leftovers(content)
-    item = describe_failure(leftover) if leftover else Item("", DECRYPTED)
-    return replace(item, key_ids=(opened.by.key_id,)), content
+
+    content = messages.wrap(decrypted.content, decrypted.content_type)
+    item = Item("", DECRYPTED)
+    still_encrypted_error = encrypted_marks.find_leftovers(content)
+    if still_encrypted_error:
+        item = describe_failure(still_encrypted_error)
+    return replace(item, key_ids=(decrypted.by.key_id,)), content
